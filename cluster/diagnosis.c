@@ -730,28 +730,10 @@ static void racks_check(struct examination *x)
 
 /* ---- groups ---- */
 
-/* Returns the flags that select these groups in a command that the operator will paste. Any client can choose
- * a group's name, so a name with a shell's special characters must not get into the command. */
-static const char *group_flags(struct arena *a, const struct subjects *groups)
-{
-    const char *flags = "";
-
-    for (int i = 0; i < groups->n; i++) {
-        if (i == NAMED_MAX || !slice_is_shell_word(groups->v[i]))
-            return "--all-groups";
-        flags = arena_printf(a, "%s%s--group %.*s", flags, i ? " " : "", STR(groups->v[i]));
-    }
-    return flags;
-}
-
 static void lagging_groups_report(struct examination *x, enum finding_id id, enum finding_id advice,
                                   const struct subjects *groups, int64_t lag)
 {
-    if (groups->n == 0)
-        return;
-    add_cause(x, id, groups, arena_printf(x->arena, "%lld", (long long)lag));
-    add_advice(x, id, advice, (struct values){.n = groups->n, .detail = group_flags(x->arena, groups)});
-    x->causes[id].groups = subjects_copy(x->arena, groups);
+    add_group_cause(x, id, advice, groups, arena_printf(x->arena, "%lld", (long long)lag));
 }
 
 /* Reports groups that keep rebalancing, and groups whose unread records retention is about to delete or has
@@ -860,6 +842,7 @@ static void examine(struct examination *x)
     purges_check(x);
     throttles_check(x);
     examine_bucket(x);
+    examine_times(x);
     groups_check(x);
     share_groups_check(x);
     sql_queries_check(x);

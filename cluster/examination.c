@@ -125,3 +125,27 @@ void add_advice(struct examination *x, enum finding_id cause, enum finding_id ad
     x->causes[cause].next = arena_printf(x->arena, "%s; %s", x->causes[cause].next,
                                          expand_template(x->arena, finding_kinds[advice].advice, values));
 }
+
+/* Returns the flags that select these groups in a command that the operator will paste. Any client can choose
+ * a group's name, so a name with a shell's special characters must not get into the command. */
+static const char *group_flags(struct arena *a, const struct subjects *groups)
+{
+    const char *flags = "";
+
+    for (int i = 0; i < groups->n; i++) {
+        if (i == NAMED_MAX || !slice_is_shell_word(groups->v[i]))
+            return "--all-groups";
+        flags = arena_printf(a, "%s%s--group %.*s", flags, i ? " " : "", STR(groups->v[i]));
+    }
+    return flags;
+}
+
+void add_group_cause(struct examination *x, enum finding_id id, enum finding_id advice,
+                     const struct subjects *groups, const char *detail)
+{
+    if (groups->n == 0)
+        return;
+    add_cause(x, id, groups, detail);
+    add_advice(x, id, advice, (struct values){.n = groups->n, .detail = group_flags(x->arena, groups)});
+    x->causes[id].groups = subjects_copy(x->arena, groups);
+}

@@ -51,6 +51,9 @@ struct finding *add_finding(struct examination *x, enum finding_id cause, enum f
  * nothing if `s` is empty. */
 void add_cause(struct examination *x, enum finding_id id, const struct subjects *s, const char *detail);
 void add_advice(struct examination *x, enum finding_id cause, enum finding_id advice, struct values values);
+/* Like add_cause(), for a problem of groups. The detail of `advice` is the flags that select those groups. */
+void add_group_cause(struct examination *x, enum finding_id id, enum finding_id advice,
+                     const struct subjects *groups, const char *detail);
 
 /* Inserts a copy of the finding into the list `d`, which stays sorted by severity. */
 struct finding *finding_insert(struct arena *a, struct diagnosis *d, const struct finding *f);
@@ -59,3 +62,5 @@ const char *add_flags_to_commands(struct arena *a, const char *advice, const cha
 
 /* Adds the problems of tiered storage, the backup and a running restore (diagnosis_bucket.c). */
 void examine_bucket(struct examination *x);
+/* Adds what will soon expire, has waited too long, or has happened recently (diagnosis_time.c). */
+void examine_times(struct examination *x);

@@ -58,6 +58,18 @@ void overview_write_balancer(struct json *j, struct arena *a, const struct Balan
     json_close(j, '}');
 }
 
+void overview_write_backup(struct json *j, const struct view *v)
+{
+    const struct NodeStatusResponse_BucketStatus *b = view_backup(v);
+
+    if (!b)
+        return;
+    json_open(j, "backup", '{');
+    json_int(j, "age", b->has_point && !b->is_point_broken ? b->point_age_ms : -1);
+    json_int(j, "interval", b->point_interval_ms);
+    json_close(j, '}');
+}
+
 void overview_write_space(struct json *j, int64_t size, int64_t free)
 {
     json_int(j, "size", size);

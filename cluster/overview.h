@@ -15,5 +15,7 @@ enum { OVERVIEW_MOVES_MAX = 50 };
 void overview_write_findings(struct json *j, const struct diagnosis *d,
                              const int64_t since_ms[FINDING_KINDS]);
 void overview_write_balancer(struct json *j, struct arena *a, const struct BalancerStatus *s);
+/* Writes the age of the newest complete restore point, if the cluster has a backup. */
+void overview_write_backup(struct json *j, const struct view *v);
 /* Writes the size and the free bytes of one disk, and whether the disk is short of space. */
 void overview_write_space(struct json *j, int64_t size, int64_t free);

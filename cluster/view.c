@@ -273,6 +273,19 @@ static void add_leaderless_log(struct arena *a, struct view *v, int32_t broker,
                          (long long)log->end_offset - 1, log->last_epoch, log->damaged ? ", damaged" : "");
 }
 
+static void add_times(struct arena *a, struct view *v, struct view_broker *b,
+                      const struct NodeStatusResponse *status)
+{
+    b->certificate_listener = status->certificate_listener;
+    b->certificate_left_s = status->certificate_seconds_left;
+    b->transaction_age_ms = status->transaction_age_ms;
+    b->compaction_delay_ms = status->compaction_delay_ms;
+    each (given_up, status->given_up)
+        *vector_add(a, &v->given_up) = *given_up;
+    each (group, status->late_groups)
+        *vector_add(a, &v->late_groups) = *group;
+}
+
 void view_add_status(struct arena *a, struct view *v, struct view_broker *b,
                      const struct NodeStatusResponse *status)
 {
@@ -321,6 +334,7 @@ void view_add_status(struct arena *a, struct view *v, struct view_broker *b,
         *vector_add(a, &v->lost) =
             (struct view_loss){r->topic, r->partition, r->first_offset, r->last_offset};
     }
+    add_times(a, v, b, status);
     each (leaderless_log, status->leaderless_logs)
         add_leaderless_log(a, v, b->id, leaderless_log);
     each (group, status->share_groups)

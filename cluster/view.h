@@ -90,6 +90,11 @@ struct view_broker {
     /* The number of the broker's damaged replicas that are being repaired, apart from those that have
      * view_replica.in_repair set. */
     int replicas_in_repair;
+    /* The listener whose certificate expires first, or an empty name, and the seconds until then. */
+    struct slice certificate_listener;
+    int64_t certificate_left_s;
+    /* For how long the oldest transaction has been open, and the oldest compaction has been due. */
+    int64_t transaction_age_ms, compaction_delay_ms;
     /* The reason why the broker has refused to report its status, or NULL if it hasn't refused. */
     const char *status_error;
 };
@@ -219,6 +224,8 @@ struct view {
     VECTOR(struct view_troubled_group) troubled;
     VECTOR(struct view_share_group) share_groups; /* sorted by group id */
     VECTOR(struct view_stopped_query) stopped_queries;
+    VECTOR(struct NodeStatusResponse_GivenUp) given_up;
+    VECTOR(struct NodeStatusResponse_LateGroup) late_groups;
 };
 
 /* Sorts the view's brokers and partitions. */

@@ -184,6 +184,8 @@ static enum err set_offsets_aside(struct log *log, struct offset_range offsets, 
 
     if (log_unavailable(log))
         return log_unavailable(log);
+    if (max_bytes == SET_ASIDE_NOTHING && from < min(committed_end, log->end))
+        TRACE(log->env->io, committed_records_dropped, log->name, (long long)from);
     if (from >= log->end || max_bytes == SET_ASIDE_NOTHING)
         return E_OK;
 

@@ -1,5 +1,6 @@
 #include "quorum/recover.h"
 #include "base/check.h"
+#include "base/whole_file.h"
 #include "metadata/election/witnesses.h"
 #include "metadata/image_check.h"
 #include "quorum/opening.h"
@@ -171,6 +172,8 @@ static void skip_lost_numbers(struct quorum_files *d, const struct opened *o, in
 
 /* ---- the new quorum ---- */
 
+#define NOTE_FILE "weir-quorum-recovered"
+
 /* Returns the configuration in which this node is the only voter, with a server id that no old voter has
  * (rule 2). */
 static struct voters single_voter_configuration(const struct quorum_files *d)
@@ -221,6 +224,8 @@ static void rewrite(struct quorum_files *d, struct opened *o, struct recovery *o
     const struct voters v = single_voter_configuration(d);
     struct quorum_state now = o->state;
 
+    /* The note only causes a warning, so its failure must not stop a recovery. */
+    (void)whole_file_replace(d->io, d->settings->dir, NOTE_FILE, SLICE(""));
     now.voted_id = -1;
     now.removed_index = 0;
     out->epoch += RECOVER_EPOCHS;
@@ -326,4 +331,13 @@ enum err recover(struct io *io, const struct quorum_settings *settings, int give
         return err;
     any_cluster.cluster_id = NULL; /* rule 8 */
     return inspect_and_rewrite(io, &any_cluster, gives_up, true, out);
+}
+
+bool quorum_take_recovery_note(struct io *io, const char *dir)
+{
+    char *path = path_join(io_heap(io), dir, NOTE_FILE);
+    const bool was_there = path_remove(io, path) == E_OK;
+
+    heap_free(io_heap(io), path);
+    return was_there;
 }

@@ -75,3 +75,7 @@ struct recovery {
  *   E_NOENT                  there is no metadata log
  *   any other                a file is damaged; a log line names the file and the position */
 enum err recover(struct io *io, const struct quorum_settings *settings, int gives_up, struct recovery *out);
+
+/* A recovery leaves an empty file in the metadata directory `dir`, so that the node can warn at its next start
+ * of the records that may be lost. Returns true if that file was there, and removes it. */
+bool quorum_take_recovery_note(struct io *io, const char *dir);

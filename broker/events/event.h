@@ -33,6 +33,19 @@ struct event {
     uint64_t streak;
 };
 
+/* A partition in which a decision may have given up acknowledged records (losses.def). */
+struct given_up {
+    struct slice partition; /* such as orders-3 */
+    struct slice reason;
+    int64_t time_ms;
+};
+
+enum { GIVEN_UP_MAX = 20 };
+struct given_up_list {
+    int n;
+    struct given_up *v;
+};
+
 /* Returns a hash, never 0, for the fields `source` and `streak` of an event. Nest calls to combine several
  * parts, as in event_key(event_key(0, group), cause). */
 static inline uint64_t event_key(uint64_t key, struct slice part)

@@ -5,6 +5,7 @@
 #include "base/trace.h"
 #include "base/whole_file.h"
 #include "broker/events/history.h"
+#include "cluster/findings.h"
 #include "log/dir/reserve.h"
 
 enum { WAITING_MAX = 4096, STREAK_TICK_MS = 2000, RETRY_MS = 60000 };
@@ -202,6 +203,13 @@ void events_read(const struct events *all, const struct NodeEventsRequest *in, s
     event_history_read(&all->history, in, a, out);
 }
 
+struct given_up_list events_given_up(const struct events *all, struct arena *a)
+{
+    const int64_t recent_ms = finding_kinds[FINDING_RECORDS_GIVEN_UP_EARLIER].limit * 60 * 1000;
+
+    return event_history_given_up(&all->history, io_wall_ms(all->node->io) - recent_ms, a);
+}
+
 /* ---- events and the log ---- */
 
 /* Returns the kind of event that a log line causes, or NULL if the line is no event. Every warning and error
@@ -214,6 +222,10 @@ static const char *kind_of_line(enum trace_id id)
         return kind;
 #include "broker/events/logged.def"
 #undef LOGGED
+#define LOSS(row) case TR_##row:
+#include "broker/events/losses.def"
+#undef LOSS
+        return EVENT_LOSS;
     default:
         return trace_level_of(id) <= TRACE_WARN ? EVENT_PROBLEM : NULL;
     }
@@ -228,12 +240,20 @@ static void on_log_line(struct trace_listener *listener, enum trace_id id, const
     ASSERT(kind); /* listener.wants has only the log lines that have a kind */
     arena_init(&a, all->node->heap, SIZE_MAX);
     const struct event_topics topics = event_topics_of_text(SLICE(text), &a);
-    events_add_about(all,
-                     &(struct event){.kind = kind,
-                                     .is_warning = trace_level_of(id) <= TRACE_WARN,
-                                     .text = text,
-                                     .streak = event_key(0, SLICE(trace_name(id)))},
-                     &topics);
+    struct event e = {.kind = kind,
+                      .is_warning = trace_level_of(id) <= TRACE_WARN,
+                      .text = text,
+                      .streak = event_key(0, SLICE(trace_name(id)))};
+    const char *colon = strstr(text, ": ");
+
+    /* A loss shares a line only with those that differ in nothing but the partition. */
+    if (strcmp(kind, EVENT_LOSS) == 0 && colon) {
+        event_add_name(&e, slice_head(SLICE(text), (size_t)(colon - text)));
+        e.text = colon + 2;
+        e.source = e.streak;
+        e.streak = event_key(e.source, SLICE(e.text));
+    }
+    events_add_about(all, &e, &topics);
     arena_drop(&a);
 }
 

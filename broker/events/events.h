@@ -32,3 +32,6 @@ void events_add_about(struct events *all, const struct event *e, const struct ev
 /* Fills a NodeEvents response with the events that the request asks for, as event_history_read() does. */
 void events_read(const struct events *all, const struct NodeEventsRequest *in, struct arena *a,
                  struct NodeEventsResponse *out);
+/* Returns the partitions whose records may have been given up recently enough for a finding. The history is
+ * saved, so a restart forgets none. */
+struct given_up_list events_given_up(const struct events *all, struct arena *a);

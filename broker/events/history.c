@@ -19,6 +19,7 @@ struct line {
     struct list link;
     struct cache_entry entry;
     int64_t id, last_ms;
+    bool is_loss; /* so that a search for these rare events decodes no others */
     size_t len;
     uint8_t frame[];
 };
@@ -126,6 +127,7 @@ static void keep_frame(struct event_history *h, struct slice frame, const record
     ASSERT(e->id > h->last_id);
     l->id = h->last_id = e->id;
     l->last_ms = e->last_ms;
+    l->is_loss = slice_is(e->kind, EVENT_LOSS);
     l->len = slice_copy_to(l->frame, frame).len;
     list_add(&h->lines, &l->link);
     cache_entry_init(&l->entry);
@@ -307,6 +309,44 @@ void event_history_read(const struct event_history *h, const struct NodeEventsRe
     }
     out->events.v = found.v;
     out->events.n = found.n;
+}
+
+static bool has_partition(const struct given_up_list *list, struct slice partition)
+{
+    each (known, *list)
+        if (slice_eq(known->partition, partition))
+            return true;
+    return false;
+}
+
+static void add_given_up(struct given_up_list *list, struct slice encoded, int64_t since_ms, struct arena *a)
+{
+    struct arena scratch;
+
+    arena_init(&scratch, a->heap, SIZE_MAX);
+    const recorded_event e = decode(encoded, &scratch);
+    const bool is_recent_loss = slice_is(e.kind, EVENT_LOSS) && e.last_ms >= since_ms;
+
+    each_value (name, e.names)
+        if (is_recent_loss && list->n < GIVEN_UP_MAX && !has_partition(list, name))
+            list->v[list->n++] = (struct given_up){arena_copy(a, name), arena_copy(a, e.text), e.last_ms};
+    arena_drop(&scratch);
+}
+
+struct given_up_list event_history_given_up(const struct event_history *h, int64_t since_ms, struct arena *a)
+{
+    struct given_up_list list = {.v = arena_array(a, struct given_up, GIVEN_UP_MAX)};
+
+    map_each (const struct streak, s, &h->streaks)
+        if (s->counted.len > 0)
+            add_given_up(&list, bytes_slice(&s->counted), since_ms, a);
+    for (const struct list *it = h->lines.prev; it != &h->lines && list.n < GIVEN_UP_MAX; it = it->prev) {
+        const struct line *l = container_of(it, struct line, link);
+
+        if (l->is_loss && l->last_ms >= since_ms)
+            add_given_up(&list, slice_of(l->frame + FRAME_EVENT, l->len - FRAME_EVENT), since_ms, a);
+    }
+    return list;
 }
 
 /* ---- the file ---- */

@@ -77,6 +77,10 @@ void event_history_tick(struct event_history *h, int64_t now_ms);
 void event_history_read(const struct event_history *h, const struct NodeEventsRequest *in, struct arena *a,
                         struct NodeEventsResponse *out);
 
+/* Returns the partitions that the newest events of the kind EVENT_LOSS name, back to the wall-clock time
+ * `since_ms`. Each partition is listed once. */
+struct given_up_list event_history_given_up(const struct event_history *h, int64_t since_ms, struct arena *a);
+
 /* Appends the events whose id is above after_id to `out`, in the format of the history's file. With after_id
  * 0, the result is a whole file, including the first line. */
 void event_history_write(const struct event_history *h, int64_t after_id, struct bytes *out);

@@ -10,6 +10,7 @@
 #include "broker/data/storage/scrubber.h"
 #include "broker/data/storage/store.h"
 #include "broker/data/storage/write_back.h"
+#include "broker/events/events.h"
 #include "broker/monitor/balancer_report.h"
 #include "broker/monitor/group_lag.h"
 #include "broker/monitor/monitor.h"
@@ -53,6 +54,7 @@ struct share {
     bool lacks_quorum, lacks_vote;
     struct health_summary health;
     struct slice balancer_report;
+    struct given_up_list given_up;
     /* The HTTP ports, or NULL. Only a port's own loop may read the port's certificate. */
     const struct http_port *metrics_port, *registry_port;
 
@@ -84,7 +86,8 @@ struct collector {
     struct loop *loop;
     struct net_loop *net;
     _Atomic bool quorum_lost;
-    struct image_slot *slot;      /* NULL for a collector that skips the serving loops */
+    enum collector_kind kind;
+    struct image_slot *slot;      /* NULL unless the kind is COLLECT_ALL */
     struct system_reader *system; /* NULL if `slot` is NULL */
     struct collection *current;   /* the collection in progress */
     struct collection *newest;    /* the last finished collection, to which the collector holds a reference */
@@ -132,6 +135,8 @@ static void collect_on_control_loop(struct msg *msg)
     s->lacks_quorum = control_lacks_quorum(n->control, s->loop);
     s->balancer_report = balancer_report(n, &s->arena);
     s->health = health_reports_summary(n->health, &s->arena);
+    if (s->of->kind == COLLECT_ALL)
+        s->given_up = events_given_up(n->events, &s->arena);
     s->metrics_port = monitor_http_port(n->monitor);
     s->registry_port = registry_http_port(n->registry_port);
     loop_return(&s->msg);
@@ -538,10 +543,11 @@ static void merge_problems(struct numbers *n, const struct health_summary *a)
 }
 
 /* Lists how often each of the program's log lines has occurred. */
-static void events_read(struct node *node, struct numbers *n)
+static void count_events(struct node *node, struct numbers *n)
 {
     const struct trace *t = io_trace(node->io);
 
+    n->trace = t;
     for (int i = 0; i < TR_COUNT && n->n_events < EVENTS_MAX; i++)
         if (trace_count(t, (enum trace_id)i) > 0)
             n->events[n->n_events++] =
@@ -563,6 +569,7 @@ static void merge_control_share(struct collection *c, const struct share *contro
 
     certificates_add_port(&n->certificates, &c->arena, control->metrics_port);
     n->quorum = control->quorum;
+    n->given_up = control->given_up;
     n->balancer_report = control->balancer_report;
     n->balancer = balancer_status_decode(&c->arena, control->balancer_report);
     n->vote_is_settled = !control->lacks_vote;
@@ -643,7 +650,7 @@ static void merge_shares(struct collection *c)
     }
     if (control)
         merge_problems(n, &control->health);
-    events_read(node, n);
+    count_events(node, n);
     n->bucket = bucket_numbers_read(node, n->image ? n->config : NULL, &c->arena);
     n->telemetry = telemetry_numbers(node->telemetry, loop_now(c->of->loop) / NS_PER_MS);
     state_use_read(node, n->image, &c->arena, n->state);
@@ -793,7 +800,7 @@ static void request_loop_shares(struct share *control)
     for (int i = 0; i < control->n_nets; i++) {
         struct net_loop *net = control->nets[i];
 
-        if (net->serving && !c->of->slot)
+        if (net->serving && c->of->kind == COLLECT_PULSE)
             continue;
         struct share *s = share_new(c, net->loop, net->name);
         s->net = net;
@@ -818,7 +825,9 @@ static struct collection *collection_new(struct collector *of)
     list_init(&c->waiting);
     list_init(&c->deadline.link);
     c->deadline.fire = on_collection_deadline;
-    timer_set(of->loop, &c->deadline, c->began_ns + COLLECT_NS);
+    const int64_t limit_ms = of->kind == COLLECT_QUICKLY ? COLLECT_QUICKLY_MS : COLLECT_MS;
+
+    timer_set(of->loop, &c->deadline, c->began_ns + limit_ms * NS_PER_MS);
     c->held = of->slot && of->slot->now ? slot_hold(of->slot) : NULL;
     c->numbers = (struct numbers){.node_id = node->id,
                                   .cluster_id = node->cluster_id,
@@ -867,15 +876,16 @@ void collect(struct collector *c, struct collect_wait *w)
     list_add(&c->current->waiting, &w->link);
 }
 
-struct collector *collector_new(struct net_loop *net, struct image_slot *slot)
+struct collector *collector_new(struct net_loop *net, struct image_slot *slot, enum collector_kind kind)
 {
     struct collector *c = heap_alloc(net->node->heap, sizeof(*c));
 
     c->node = net->node;
     c->loop = net->loop;
     c->net = net;
-    c->slot = slot;
-    c->system = slot ? system_reader_new(c->node, c->loop) : NULL;
+    c->kind = kind;
+    c->slot = kind == COLLECT_ALL ? slot : NULL;
+    c->system = c->slot ? system_reader_new(c->node, c->loop) : NULL;
     list_init(&c->served);
     return c;
 }

@@ -17,7 +17,15 @@
 #include "broker/monitor/numbers.h"
 #include "broker/node/node.h"
 
-enum { COLLECT_MS = 3000 };
+enum { COLLECT_MS = 3000, COLLECT_QUICKLY_MS = 400 };
+
+enum collector_kind {
+    COLLECT_ALL,
+    /* Leaves out the lag and the system's numbers, and ends after COLLECT_QUICKLY_MS. So a loop that is
+     * reported as late may only be busy. */
+    COLLECT_QUICKLY,
+    COLLECT_PULSE /* asks only the loops that never wait for a log directory */
+};
 
 struct collector;
 struct collection {
@@ -42,9 +50,8 @@ struct collect_wait {
 };
 
 /* Creates the collector of the node's metrics, on the monitor's event loop `net`. `slot` has the newest
- * metadata image. If `slot` is NULL, the collector asks only the event loops that never wait for a log
- * directory, which is quick. */
-struct collector *collector_new(struct net_loop *net, struct image_slot *slot);
+ * metadata image. */
+struct collector *collector_new(struct net_loop *net, struct image_slot *slot, enum collector_kind kind);
 void collect(struct collector *c, struct collect_wait *w);
 /* Sets whether too many controllers are dead to elect a leader. While `is` is true, the metrics show no
  * active controller. Any event loop may call this function. */

@@ -1,6 +1,7 @@
 #include "broker/monitor/exposition.h"
 #include "base/text/prometheus.h"
 #include "base/text/text.h"
+#include "base/trace.h"
 #include "base/version.h"
 #include "proto/keys.h"
 #include "proto/wire.h"
@@ -15,6 +16,10 @@ enum metric_scope {
     BUCKET,
     BALANCER,
     BUILD,
+    CLUSTER,
+    FINDING,
+    DECISION,
+    GIVEN_UP,
     API,
     PHASE,
     LISTENER,
@@ -53,6 +58,12 @@ static const struct metric {
 #undef METRIC
 };
 
+static const enum trace_id losses[] = {
+#define LOSS(row) TR_##row,
+#include "broker/events/losses.def"
+#undef LOSS
+};
+
 /* Returns how many series a metric of that scope has. */
 static int series_count(const struct exposition *e, enum metric_scope scope)
 {
@@ -61,6 +72,10 @@ static int series_count(const struct exposition *e, enum metric_scope scope)
                           [BUCKET] = n->bucket != NULL,
                           [BALANCER] = n->balancer && n->balancer->has_plan,
                           [BUILD] = 1,
+                          [CLUSTER] = n->cluster_id && *n->cluster_id,
+                          [FINDING] = e->findings.n,
+                          [DECISION] = sizeof(losses) / sizeof(losses[0]),
+                          [GIVEN_UP] = n->given_up.n,
                           [API] = n->n_apis,
                           [PHASE] = n->n_apis * REQUEST_PHASES,
                           [LISTENER] = n->certificates.rows.n,
@@ -101,6 +116,11 @@ static const struct histogram *if_used(const struct histogram *h)
 static double if_known(int64_t expiry)
 {
     return expiry == INT64_MAX ? (double)NAN : (double)expiry;
+}
+
+static double count_lines(const struct numbers *n, enum trace_id id)
+{
+    return n->trace ? (double)trace_count(n->trace, id) : 0;
 }
 
 /* Returns true for Produce, and for the Fetch of records. Only these requests get a histogram for each phase,
@@ -165,6 +185,26 @@ static void write_group_labels(struct bytes *to, struct slice group, struct slic
     prometheus_write_label(to, "topic", topic);
 }
 
+static void write_finding_labels(struct bytes *to, const struct own_finding *f)
+{
+    prometheus_write_label(to, "finding", SLICE(finding_kinds[f->id].name));
+    if (f->topic.p)
+        prometheus_write_label(to, "topic", f->topic);
+    if (f->group.p)
+        prometheus_write_label(to, "group", f->group);
+}
+
+/* `name` is a partition's name, such as orders-3. */
+static void write_partition_labels(struct bytes *to, struct slice name)
+{
+    size_t number = name.len;
+
+    while (number > 0 && name.p[number - 1] != '-')
+        number--;
+    prometheus_write_label(to, "topic", slice_head(name, number > 0 ? number - 1 : 0));
+    prometheus_write_label(to, "partition", slice_of(name.p + number, name.len - number));
+}
+
 static struct slice api_name(int16_t key)
 {
     return SLICE(proto_api(key)->name);
@@ -186,6 +226,45 @@ static const char *const phase_names[REQUEST_PHASES] = {[TIME_QUEUE] = "queue",
                                                         [TIME_RESPONSE_QUEUE] = "response_queue",
                                                         [TIME_SEND] = "send"};
 
+/* Writes the labels of the scopes that are about topics, partitions and groups. */
+static void write_name_labels(const struct exposition *e, enum metric_scope scope, int i, struct bytes *to)
+{
+    const struct numbers *n = e->numbers;
+
+    switch (scope) {
+    case FINDING:
+        write_finding_labels(to, &e->findings.v[i]);
+        break;
+    case GIVEN_UP:
+        write_partition_labels(to, n->given_up.v[i].partition);
+        break;
+    case LOST:
+        write_lost_labels(to, &n->damage.lost[i]);
+        break;
+    case TOPIC:
+        prometheus_write_label(to, "topic", n->topics[i].name);
+        break;
+    case GROUP:
+        write_group_labels(to, n->groups[i].group, n->groups[i].topic);
+        break;
+    case ACTIVITY:
+        prometheus_write_label(to, "group", n->activities[i].group);
+        break;
+    case SHARE_GROUP:
+        write_group_labels(to, n->share_groups.lags.v[i].group, n->share_groups.lags.v[i].topic);
+        break;
+    case DELIVERY:
+        write_group_labels(to, n->share_groups.deliveries.v[i].group, n->share_groups.deliveries.v[i].topic);
+        break;
+    case PARTITION:
+        prometheus_write_label(to, "topic", n->partitions[i].topic);
+        write_number_label(to, "partition", n->partitions[i].index);
+        break;
+    default:
+        break;
+    }
+}
+
 static void write_labels(const struct exposition *e, enum metric_scope scope, int i, struct bytes *to)
 {
     const struct numbers *n = e->numbers;
@@ -197,6 +276,12 @@ static void write_labels(const struct exposition *e, enum metric_scope scope, in
         break;
     case BUILD:
         prometheus_write_label(to, "version", SLICE(WEIR_VERSION_TEXT));
+        break;
+    case CLUSTER:
+        prometheus_write_label(to, "cluster_id", SLICE(n->cluster_id));
+        break;
+    case DECISION:
+        prometheus_write_label(to, "decision", SLICE(trace_name(losses[i])));
         break;
     case API:
         write_api_label(to, &n->apis[i]);
@@ -233,28 +318,8 @@ static void write_labels(const struct exposition *e, enum metric_scope scope, in
     case LEADER:
         write_number_label(to, "broker", n->health.unreachable_leaders.v[i]);
         break;
-    case LOST:
-        write_lost_labels(to, &n->damage.lost[i]);
-        break;
-    case TOPIC:
-        prometheus_write_label(to, "topic", n->topics[i].name);
-        break;
-    case GROUP:
-        write_group_labels(to, n->groups[i].group, n->groups[i].topic);
-        break;
-    case ACTIVITY:
-        prometheus_write_label(to, "group", n->activities[i].group);
-        break;
-    case SHARE_GROUP:
-        write_group_labels(to, n->share_groups.lags.v[i].group, n->share_groups.lags.v[i].topic);
-        break;
-    case DELIVERY:
-        write_group_labels(to, n->share_groups.deliveries.v[i].group, n->share_groups.deliveries.v[i].topic);
-        break;
-    case PARTITION:
-        prometheus_write_label(to, "topic", n->partitions[i].topic);
-        write_number_label(to, "partition", n->partitions[i].index);
-        break;
+    default:
+        write_name_labels(e, scope, i, to);
     }
 }
 

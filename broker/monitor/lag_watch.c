@@ -4,7 +4,11 @@
 #include "broker/events/events.h"
 #include "broker/request/client_log.h"
 #include "cluster/findings.h"
+#include "proto/lag_codes.h"
 #include "proto/wire.h"
+
+/* A group without members counts as abandoned when it hasn't committed for this long. */
+enum { LAG_ABANDONED_MS = 24 * 3600 * 1000 };
 
 /* The last few measurements of one group's lag in one topic. */
 struct lag_history {
@@ -242,11 +246,46 @@ static void report_troubles(const struct lag_watch *w, struct arena *a, struct N
 
 /* ---- the report ---- */
 
+/* Returns true if the group has the finding GROUP_LATE, unless it is stuck. */
+static bool is_late(const struct lag_verdict *v)
+{
+    const struct lag_sample *now = &v->samples[0];
+    const bool has_no_members = slice_is(v->row.cause, LAG_NO_MEMBERS);
+    const bool is_abandoned =
+        now->at_ms - now->moved_ms >= LAG_ABANDONED_MS || is_abandoned_console(v->row.group_id, 0);
+    const bool may_catch_up = v->row.trend.len == 0 || slice_is(v->row.trend, "shrinking");
+
+    if (may_catch_up || (has_no_members && is_abandoned))
+        return false;
+    return v->row.age_ms >= finding_kinds[FINDING_GROUP_LATE].limit * 60 * 1000;
+}
+
+static void report_late_groups(const struct lag_watch *w, struct arena *a, struct NodeStatusResponse *out)
+{
+    VECTOR(struct NodeStatusResponse_LateGroup) rows = {0};
+
+    map_each (const struct lag_verdict, v, &w->verdicts.by_group) {
+        const bool is_stuck = slice_is(v->row.cause, LAG_STUCK_PARTITION);
+
+        if ((is_stuck || is_late(v)) && rows.n < LAG_TROUBLES_MAX)
+            *vector_add(a, &rows) =
+                (struct NodeStatusResponse_LateGroup){.group = arena_copy(a, v->row.group_id),
+                                                      .is_stuck = is_stuck,
+                                                      .age_ms = v->row.age_ms,
+                                                      .topic = arena_copy(a, v->row.topic),
+                                                      .partition = v->row.partition,
+                                                      .offset = v->row.offset};
+    }
+    out->late_groups.v = rows.v;
+    out->late_groups.n = rows.n;
+}
+
 void lag_watch_report(const struct lag_watch *w, struct arena *a, struct NodeStatusResponse *out)
 {
     struct NodeStatusResponse_LaggingGroup *g = NULL;
 
     report_troubles(w, a, out);
+    report_late_groups(w, a, out);
     out->lagging_groups.v = proto_new(&NodeStatusResponse_LaggingGroup_type, a, w->histories.n);
     for (const struct lag_history *h = w->histories.v; h < w->histories.v + w->histories.n; h++) {
         if (!falls_behind(h))

@@ -36,7 +36,7 @@ void lag_watch_start(struct lag_watch *w);
 void lag_watch_answer(const struct lag_watch *w, const struct slice *groups, int n, struct arena *a,
                       struct GroupLagResponse *out);
 /* Puts the results of the latest lag measurements into a NodeStatus response: sets out->lagging_groups,
- * out->troubled_groups and out->share_groups, allocated from `a`. */
+ * out->troubled_groups, out->late_groups and out->share_groups, allocated from `a`. */
 void lag_watch_report(const struct lag_watch *w, struct arena *a, struct NodeStatusResponse *out);
 /* Stops measuring. The message `call` is returned when no measurement is in progress. */
 void lag_watch_stop(struct lag_watch *w, struct msg *call);

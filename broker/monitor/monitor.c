@@ -37,6 +37,7 @@ struct monitor {
     bool stopping;
     struct collector *collector; /* for /metrics and the status page */
     struct collector *pulse;     /* for /health: asks only the loops that never wait for a disk */
+    struct collector *quick;     /* for `weir status`, which must not wait for a loop that hangs */
     struct lag_watch *lag_watch;
     int group_reads; /* how many groups are being read for status pages */
     int reports;     /* how many NodeStatus responses are being collected */
@@ -62,6 +63,7 @@ struct metrics_response {
     struct http_request *request;
     struct http_body body;
     struct collection *collection;
+    struct node_report report; /* its arena also has the findings of the exposition */
     struct exposition exposition;
 };
 
@@ -76,6 +78,7 @@ static void free_metrics_response(struct http_body *body)
 {
     struct metrics_response *a = container_of(body, struct metrics_response, body);
 
+    arena_drop(&a->report.arena);
     collection_release(a->collection);
     heap_free(a->monitor->node->heap, a);
 }
@@ -83,10 +86,15 @@ static void free_metrics_response(struct http_body *body)
 static void on_metrics_collected(struct collect_wait *w, struct collection *c)
 {
     struct metrics_response *a = container_of(w, struct metrics_response, wait);
+    static const struct NodeStatusRequest full = {0};
+    struct monitor *m = a->monitor;
 
     a->collection = c;
-    a->exposition =
-        exposition_begin(&c->numbers, config_bool(a->monitor->node->config, C_metrics_partitions));
+    node_report_init(&a->report, m->node->heap, &full);
+    lag_watch_report(m->lag_watch, &a->report.arena, &a->report.out);
+    node_report_add_facts(&a->report, &m->net, &c->numbers);
+    a->exposition = exposition_begin(&c->numbers, config_bool(m->node->config, C_metrics_partitions));
+    a->exposition.findings = own_findings_find(&a->report.arena, &c->numbers, &a->report.out);
     a->body = (struct http_body){.more = write_next_metrics, .end = free_metrics_response};
     http_respond_in_pieces(a->request, TEXT_METRICS, &a->body);
 }
@@ -482,10 +490,16 @@ static void on_report_collected(struct collect_wait *w, struct collection *colle
     c->collection = collection;
     c->report->done = on_report_complete;
     c->report->arg = c;
-    report_numbers(c->monitor, c->report, collection);
+    if (!c->report->in->brief) {
+        report_numbers(c->monitor, c->report, collection);
+        return;
+    }
+    lag_watch_report(c->monitor->lag_watch, &c->report->arena, &c->report->out);
+    node_report_add_times(c->report, &collection->numbers);
+    on_report_complete(c->report);
 }
 
-/* Runs on the monitor's loop. A brief report gets only the groups' lag, which is known without asking other
+/* Runs on the monitor's loop. A brief report gets the groups' lag, which is known without asking other
  * loops. */
 static void begin_report(struct msg *msg)
 {
@@ -496,13 +510,13 @@ static void begin_report(struct msg *msg)
     if (m->stopping) {
         report->out.error_code = report->in->brief ? 0 : err_wire(E_BROKER_NOT_AVAILABLE);
         return_report(c);
-    } else if (report->in->brief) {
+    } else if (report->in->brief && !report->in->with_times) {
         lag_watch_report(m->lag_watch, &report->arena, &report->out);
         return_report(c);
     } else {
         m->reports++;
         c->wait.done = on_report_collected;
-        collect(m->collector, &c->wait);
+        collect(report->in->brief ? m->quick : m->collector, &c->wait);
     }
 }
 
@@ -586,8 +600,9 @@ struct monitor *monitor_start(struct node *node, struct loop *control, const cha
     list_init(&m->recount.link);
     m->recount.fire = health_recount;
     port_init(&m->port, &m->net, host, at, security, routes);
-    m->collector = collector_new(&m->net, &m->slot);
-    m->pulse = collector_new(&m->net, NULL);
+    m->collector = collector_new(&m->net, &m->slot, COLLECT_ALL);
+    m->pulse = collector_new(&m->net, &m->slot, COLLECT_PULSE);
+    m->quick = collector_new(&m->net, &m->slot, COLLECT_QUICKLY);
     m->lag_watch = lag_watch_new(&m->net, &m->slot);
     if (at->port)
         loop_call(control, m->loop, &m->open, start_listening, on_listen_result);
@@ -630,6 +645,7 @@ static void on_collectors_stopped(struct msg *call)
 
     collector_drop(m->collector);
     collector_drop(m->pulse);
+    collector_drop(m->quick);
     lag_watch_drop(m->lag_watch);
     http_port_drop(&m->port);
     loop_return(m->stopped);
@@ -643,6 +659,7 @@ static void on_requests_ended(struct msg *call)
 
     collector_stop(m->collector, call_group_add(g, NULL));
     collector_stop(m->pulse, call_group_add(g, NULL));
+    collector_stop(m->quick, call_group_add(g, NULL));
     call_group_close(g);
 }
 

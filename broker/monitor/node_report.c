@@ -4,6 +4,7 @@
 #include "base/version.h"
 #include "broker/control/controller/control.h"
 #include "broker/control/registration/log_reports.h"
+#include "broker/events/events.h"
 #include "broker/monitor/balancer_report.h"
 #include "broker/monitor/status.h"
 #include "broker/request/net.h"
@@ -167,6 +168,16 @@ static void add_restoring_topics(struct node_report *r, const struct image *imag
             r->out.first_restoring_topic = arena_copy(&r->arena, c->resource);
 }
 
+static void add_given_up(struct node_report *r, struct given_up_list list, int64_t now_ms)
+{
+    PROTO_ARRAY_NEW(&r->arena, NodeStatusResponse_GivenUp, r->out.given_up, list.n);
+    for (int i = 0; i < list.n; i++)
+        r->out.given_up.v[i] =
+            (struct NodeStatusResponse_GivenUp){.partition = arena_copy(&r->arena, list.v[i].partition),
+                                                .reason = arena_copy(&r->arena, list.v[i].reason),
+                                                .age_ms = max(now_ms - list.v[i].time_ms, 0)};
+}
+
 void node_report_add_health(struct node_report *r, const struct node *node)
 {
     const struct health_summary health = health_reports_summary(node->health, &r->arena);
@@ -178,6 +189,7 @@ void node_report_add_health(struct node_report *r, const struct node *node)
     add_bucket(r, node, control_config(node->control), control_image(node->control));
     add_restoring_topics(r, control_image(node->control));
     add_problems(r, node, loop_now(control_loop(node->control)), &health);
+    add_given_up(r, events_given_up(node->events, &r->arena), io_wall_ms(node->io));
     if (!r->in->brief)
         r->out.balancer = balancer_report(node, &r->arena);
     log_reports_describe(node->log_reports, control_image(node->control), &r->arena, &r->out);
@@ -213,6 +225,36 @@ static void add_disks_and_threads(struct node_report *r, const struct numbers *n
     for (int i = 0; i < n->n_loops; i++)
         if (n->loops[i].late)
             out->late_threads.v[out->late_threads.n++] = arena_copy(a, SLICE(n->loops[i].name));
+}
+
+void node_report_add_times(struct node_report *r, const struct numbers *n)
+{
+    int64_t first_expiry = INT64_MAX;
+
+    each (row, n->certificates.rows) {
+        if (row->expiry.chain >= first_expiry)
+            continue;
+        first_expiry = row->expiry.chain;
+        r->out.certificate_listener = arena_copy(&r->arena, SLICE(row->listener));
+        r->out.certificate_seconds_left = first_expiry - n->wall_ms / 1000;
+    }
+    r->out.transaction_age_ms = n->backlog.transaction_age_ms;
+    r->out.compaction_delay_ms = n->backlog.compaction_delay_ms;
+}
+
+void node_report_add_facts(struct node_report *r, const struct net_loop *net, const struct numbers *n)
+{
+    add_problems(r, net->node, loop_now(net->loop), &n->health);
+    r->out.expected_voters = expected_voters(net->node, n->image);
+    add_quorum(r, &n->quorum, n->lacks_quorum);
+    add_disks_and_threads(r, n);
+    if (n->balancer)
+        r->out.balancer = arena_copy(&r->arena, n->balancer_report);
+    add_state_use(r, n->state);
+    add_bucket(r, net->node, n->image ? n->config : NULL, n->image);
+    add_restoring_topics(r, n->image);
+    add_given_up(r, n->given_up, n->wall_ms);
+    node_report_add_times(r, n);
 }
 
 static void add_json_and_finish(struct node_report *r, struct group_details *group, const char *group_error)
@@ -256,15 +298,7 @@ void node_report_add_numbers(struct node_report *r, struct net_loop *net, const 
 
     r->numbers = n;
     r->net = net;
-    add_problems(r, net->node, loop_now(net->loop), &n->health);
-    r->out.expected_voters = expected_voters(net->node, n->image);
-    add_quorum(r, &n->quorum, n->lacks_quorum);
-    add_disks_and_threads(r, n);
-    if (n->balancer)
-        r->out.balancer = arena_copy(&r->arena, n->balancer_report);
-    add_state_use(r, n->state);
-    add_bucket(r, net->node, n->image ? n->config : NULL, n->image);
-    add_restoring_topics(r, n->image);
+    node_report_add_facts(r, net, n);
     if (!offsets || offsets->leader != n->node_id) {
         add_json_and_finish(r, NULL, NULL);
         return;

@@ -25,6 +25,11 @@ void node_report_init(struct node_report *r, struct heap *heap, const struct Nod
  * bucket to the NodeStatus response r->out. That is all that `weir status` asks for (a brief report), except
  * the lagging groups (lag_watch.h). Call it on the control loop. */
 void node_report_add_health(struct node_report *r, const struct node *node);
+/* Adds the expiry of the node's certificates, and the ages of its open transactions and due compactions. */
+void node_report_add_times(struct node_report *r, const struct numbers *n);
+/* Adds all that the diagnosis needs from the metrics `n`, except the lagging groups. Call it on the monitor's
+ * event loop, which is `net`. */
+void node_report_add_facts(struct node_report *r, const struct net_loop *net, const struct numbers *n);
 /* Adds the node's metrics `n` to the NodeStatus response r->out, except the lagging groups. Then calls
  * r->done, perhaps inside this call. `n` must stay valid until then. Call it on the monitor's event loop,
  * which is `net`. */

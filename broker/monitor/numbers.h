@@ -3,6 +3,7 @@
  * Memory: everything here, names included, belongs to the struct collection (collect.h). */
 #pragma once
 #include "broker/control/registration/health_reports.h"
+#include "broker/events/event.h"
 #include "broker/monitor/backlog.h"
 #include "broker/monitor/bucket_numbers.h"
 #include "broker/monitor/certificates.h"
@@ -198,6 +199,8 @@ struct numbers {
     struct certificates certificates;
     struct event_numbers events[EVENTS_MAX];
     int n_events;
+    const struct trace *trace; /* has the count of each kind of log line */
+    struct given_up_list given_up;
 
     /* The network: sums over all loops. */
     struct api_counts *apis;

@@ -2,7 +2,7 @@
 // or else the overview. net/http/pages has the modules that `weir ui` uses too.
 import {arrange, div, el, groupLink, heading, link, message, patch, section, tag, tile, tiles, topicLink} from './shared/dom.js';
 import {capital, compare, duration, inBytes, inThousands, listed, many, rate, size, sum, visible, whole} from './shared/format.js';
-import {balancerSection, brokersSection, extended, graph, health, movesSection, problem, problemsOf, rateTile} from './shared/overview.js';
+import {backupSection, balancerSection, brokersSection, extended, graph, health, movesSection, problem, problemsOf, rateTile} from './shared/overview.js';
 import {filteredList, plainTable} from './shared/table.js';
 
 const EVERY_MS = 2000;
@@ -167,7 +167,7 @@ function lists(s) {
 
 function overview(s) {
   return [el('section', {className: 'tiles'}, trafficTiles(s.speed, ''), rateTile('Requests', s.speed.requests, inThousands, series.get('requests'))),
-    brokersSection(s, nodeFigures), balancerSection(s), movesSection(s)];
+    brokersSection(s, nodeFigures), backupSection(s), balancerSection(s), movesSection(s)];
 }
 
 // ---- a topic ----

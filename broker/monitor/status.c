@@ -280,6 +280,7 @@ static void cluster_write(struct json *j, const struct numbers *n, const struct 
         moves_write(j, n->image);
     if (v.balancer && n->image->brokers.count > 1)
         overview_write_balancer(j, &a, v.balancer);
+    overview_write_backup(j, &v);
     if (wanted->topic.p)
         topic_write(j, &a, n, &v, wanted);
     if (wanted->group.p) {

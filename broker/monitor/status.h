@@ -9,6 +9,7 @@
  *      "moves":[{"topic":"a", "partition":0, "to":[4], "from":[1]}], "moveCount":1,
  *      "balancer":{"mode":"on", "summary":"…", "moves":[{"topic":"a", "partition":0, "from":1, "to":4, "reason":"…",
  *                  "proposed":false, "age":MS, "bytes":9, "copied":1}]},                             BalancerStatus.msg; may be missing
+ *      "backup":{"age":MS, "interval":MS},     of the newest complete restore point; age -1: there is none. May be missing
  *      "nodes":[{"id":1, …}]}                  from status_write_node(); {"id":2, "error":"…", "kafka":false}: the node doesn't respond
  *
  * A voter's lag is -1 unless this node is the active controller. A node that hasn't loaded the metadata

@@ -338,6 +338,11 @@ void publisher_publish(struct publisher *p, struct image *image)
     p->last = image;
 }
 
+const struct image *publisher_image(const struct publisher *p)
+{
+    return p->last;
+}
+
 void publisher_stop(struct publisher *p)
 {
     timer_stop(&p->wake);

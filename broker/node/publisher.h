@@ -32,6 +32,8 @@ void publisher_note_snapshot(struct publisher *p, const struct image *snapshot);
 /* Sends the metadata image to all event loops. Does nothing if this image was also the last to be
  * published. */
 void publisher_publish(struct publisher *p, struct image *image);
+/* Returns the image that was published last, or NULL. */
+const struct image *publisher_image(const struct publisher *p);
 /* Returns the settings that are in force on the control loop. */
 const struct config *publisher_config(const struct publisher *p);
 /* Stops publishing metadata images, so that the event loops that receive them may stop. */

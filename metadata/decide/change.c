@@ -856,6 +856,8 @@ bool changer_emit_change(struct changer *c, struct change *ch)
     put_isr_and_elr(c, ch, &r, elr);
     put_replicas_and_dirs(c, ch, &r);
     put_last_elr(c, ch, &r);
+    if (ch->has_made_up_isr && r.leader != LEADER_SAME)
+        r.unclean_epoch = ch->old.leader_epoch + (ch->old.leader_epoch < PARTITION_EPOCH_MAX);
     ch->now = ch->old;
     /* A proposal gets a record even if it changes nothing, because it must raise the partition epoch. */
     if (changes_nothing(&r) && !ch->is_proposal)

@@ -115,6 +115,7 @@ struct change {
     /* The results of changer_emit_change(). */
     struct record_partition now;
     bool is_unclean;
+    bool has_made_up_isr; /* the field `isr` has a replica that may lack committed records */
 };
 
 /* Initializes `c` for the partition changes of one request to the controller. Set `remembers` if the request

@@ -123,8 +123,10 @@ struct api_error reassignment_cancel(struct changer *c, struct change *ch)
             "Wait for them, or reassign it to them.",
             QUOTED(name), ch->old.index);
     /* Where no logs can be compared, the first original replica becomes the ISR, as in Kafka. */
-    if (ch->isr.n == 0 && !witnesses_are_kept(c->tip, ch->replicas))
+    if (ch->isr.n == 0 && !witnesses_are_kept(c->tip, ch->replicas)) {
         ch->isr = (struct ids){ch->replicas.v, 1};
+        ch->has_made_up_isr = true;
+    }
     ch->removing = ch->adding = (struct ids){0};
     (void)changer_emit_change(c, ch);
     return API_OK;

@@ -14,6 +14,8 @@ request
     Topic           string?  0+  tag=1 default=null entity=topicName
     FirstPartition  int32    0+  tag=2
     Group           string?  0+  tag=3 default=null entity=groupId
+    # With Brief: the node also asks its threads for the fields Certificate… to CompactionDelayMs, but doesn't wait long for them.
+    WithTimes       bool     0+  tag=4
 
 response
     ErrorCode           int16           0+
@@ -111,3 +113,22 @@ response
         RetentionUsed       int16       0+
     # As in the last response to this broker's BrokerHeartbeat.
     CutWait                 int8        0+  tag=34
+    # The listener whose certificate expires first, and the seconds until then. The name is empty if the node has no certificate.
+    CertificateListener     string      0+  tag=35
+    CertificateSecondsLeft  int64       0+  tag=36
+    # As struct backlog_numbers in broker/monitor/backlog.h.
+    TransactionAgeMs        int64       0+  tag=37
+    CompactionDelayMs       int64       0+  tag=38
+    # The newest partitions in which a decision may have given up acknowledged records (broker/events/losses.def).
+    GivenUp                 []GivenUp   0+  tag=39
+        Partition           string      0+
+        Reason              string      0+
+        AgeMs               int64       0+
+    # Groups that are stuck in a partition, or lag in time, with their oldest uncommitted record. Topic is empty if the user may not describe it.
+    LateGroups              []LateGroup 0+  tag=40
+        Group               string      0+  entity=groupId
+        IsStuck             bool        0+
+        AgeMs               int64       0+
+        Topic               string      0+  entity=topicName
+        Partition           int32       0+
+        Offset              int64       0+

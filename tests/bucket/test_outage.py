@@ -7,7 +7,7 @@ import pytest
 from bucket.buckets import await_point
 from harness import clients
 from harness.wait import until
-from real.monitored import serve_metrics
+from real.monitored import Browser, serve_metrics
 from real.monitoring.test_monitoring import Prometheus
 
 QUICK = ("backup.interval.ms=200", "remote.log.manager.task.interval.ms=100", "log.retention.check.interval.ms=100")
@@ -34,6 +34,17 @@ def test_clients_go_on_and_the_status_says_how_long_the_disks_last(start_cluster
     assert cluster.weir("consume", "--topic", "t", "--from-beginning", "--max-messages", str(10 * len(written))).stdout == "".join(written)
     away.rename(bucket.path)
     until("the findings have ended", lambda: "bucket" not in str(status(cluster)["findings"]), state=lambda: status(cluster))
+
+
+@pytest.mark.needs("chromium", "chromedriver")
+def test_both_pages_show_the_age_of_the_backup(start_cluster, tmp_path):
+    """`weir ui` draws the same section as the status page, from `weir status --overview`."""
+    cluster = start_cluster(*QUICK, nodes=1)
+    cluster.stop()
+    node = serve_metrics(cluster.nodes[0]).start()
+    clients.create_topic(cluster, "t")
+    Browser(tmp_path / "browser").show_page(node).wait_for_texts("the last complete restore point is")
+    assert json.loads(cluster.weir("status", "--overview").stdout)["backup"]["age"] >= 0
 
 
 @pytest.mark.soak

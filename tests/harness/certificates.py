@@ -17,13 +17,13 @@ class Authority:
         self.dir = Path(directory)
         self.dir.mkdir(parents=True, exist_ok=True)
         self.file = str(self.dir / "ca.pem")
-        self.openssl("req", "-x509", *NEW_KEY, "-keyout", "ca.key", "-out", "ca.pem", "-days", 2, "-subj", f"/O=Example/CN={name}",
+        self.openssl("req", "-x509", *NEW_KEY, "-keyout", "ca.key", "-out", "ca.pem", "-days", 60, "-subj", f"/O=Example/CN={name}",
                      "-addext", "keyUsage=digitalSignature,keyCertSign,cRLSign")  # Python 3.13 trusts no authority without it
 
     def openssl(self, *words):
         run("openssl", *words, cwd=self.dir)
 
-    def issue(self, name, days=2, hosts="DNS:localhost,IP:127.0.0.1"):
+    def issue(self, name, days=30, hosts="DNS:localhost,IP:127.0.0.1"):
         """Returns a PEM file with the key and the certificate of CN=name,O=Example. They are also in NAME.key and NAME.crt. With days=-1
         the certificate has expired."""
         key, request, certificate, both = (self.dir / f"{name}.{ending}" for ending in ("key", "csr", "crt", "pem"))

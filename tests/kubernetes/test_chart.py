@@ -254,6 +254,12 @@ def test_prometheus_rule_has_the_alerts_of_the_repository():
     assert (CHART / "alerts.yml").samefile(alerts)
 
 
+def test_the_service_monitor_names_the_cluster_for_the_alerts():
+    [endpoint] = render(monitoring={"serviceMonitor": ON})["ServiceMonitor/weir"]["spec"]["endpoints"]
+    [label] = endpoint["relabelings"]
+    assert label["targetLabel"] == "cluster" and label["replacement"].endswith("/weir")
+
+
 def test_default_release_has_no_policy_no_rule_and_no_rights_on_the_api():
     assert {o["kind"] for o in render().values()} == {
         "StatefulSet", "Service", "ServiceAccount", "PodDisruptionBudget", "ConfigMap", "Secret", "Job", "Pod"}

@@ -18,7 +18,7 @@ const struct flag flags_events[] = {
     {"since", 0, FLAG_TEXT, "TIME", "24h", NULL, "begin at this time, such as 12h (ago), 7d or 2026-11-21T02:00 (UTC)"},
     {"until", 0, FLAG_TEXT, "TIME", NULL, NULL, "end at this time"},
     {"follow", 'f', FLAG_BOOL, NULL, NULL, NULL, "go on printing new events, until Ctrl-C"},
-    {"kind", 0, FLAG_LIST, "KIND", NULL, NULL, "only these kinds: node, partition, balancer, change, group, client, problem"},
+    {"kind", 0, FLAG_LIST, "KIND", NULL, NULL, "only these kinds: node, partition, balancer, change, group, client, loss, problem"},
     {"warnings", 0, FLAG_BOOL, NULL, NULL, NULL, "only warnings"},
     {"topic", 0, FLAG_TEXT, "NAME", NULL, NULL, "only the events that concern this topic, or one of its partitions"},
     {"group", 0, FLAG_TEXT, "NAME", NULL, NULL, "only the events of this group"},

@@ -172,6 +172,7 @@ void status_overview_print(struct tool *t, const struct view *v, const struct di
         brokers_write(&j, v);
         nodes_write(&j, v);
         partitions_write(&j, v);
+        overview_write_backup(&j, v);
         if (v->balancer && v->n_brokers > 1)
             overview_write_balancer(&j, session_arena(t), v->balancer);
     }

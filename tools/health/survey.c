@@ -40,6 +40,7 @@ static struct client_call *request_status(struct tool *t, const struct view_brok
 
     in->node_id = b->id;
     in->brief = true;
+    in->with_times = true;
     struct client_call *call = session_queue_call(t, client_node(b->id), API_NodeStatus, in);
     if (b->silent)
         call->timeout_ns = SILENT_TIMEOUT_MS * NS_PER_MS;

@@ -34,6 +34,20 @@ static void hide_forbidden_groups(const struct request *r, struct NodeStatusResp
     out->share_groups.n = n;
 }
 
+static void hide_forbidden_late_groups(const struct request *r, struct NodeStatusResponse *out)
+{
+    int n = 0;
+
+    each (g, out->late_groups) {
+        if (!may(r, OP_DESCRIBE, RES_TOPIC, g->topic))
+            *g = (struct NodeStatusResponse_LateGroup){
+                .group = g->group, .is_stuck = g->is_stuck, .age_ms = g->age_ms, .topic = SLICE("")};
+        if (may(r, OP_DESCRIBE, RES_GROUP, g->group))
+            out->late_groups.v[n++] = *g;
+    }
+    out->late_groups.n = n;
+}
+
 static void hide_forbidden_logs(const struct request *r, struct NodeStatusResponse *out)
 {
     int n = 0;
@@ -49,8 +63,10 @@ static void respond_with_report(struct msg *call)
     struct status_call *c = container_of(call, struct status_call, call);
     struct request *r = c->request;
 
-    if (c->report.in->brief) /* the full report is for other nodes */
+    if (c->report.in->brief) { /* the full report is for other nodes */
         hide_forbidden_groups(r, &c->report.out);
+        hide_forbidden_late_groups(r, &c->report.out);
+    }
     hide_forbidden_logs(r, &c->report.out);
     *(struct NodeStatusResponse *)r->out = c->report.out;
     arena_take(&r->arena, &c->report.arena);

@@ -1,5 +1,6 @@
 #include "base/call.h"
 #include "broker/control/controller/control_internal.h"
+#include "broker/events/partition_changes.h"
 #include "broker/peer/leader_apis.h"
 #include "proto/wire.h"
 
@@ -52,6 +53,7 @@ static void on_submit(void *arg, struct ctl_request *r)
  * for them. */
 static void publish_to_loops(struct control *c)
 {
+    partition_changes_report(c->node, publisher_image(c->publisher), ctl_image(c->ctl));
     publisher_publish(c->publisher, ctl_image(c->ctl));
     if (!list_empty(&c->waiting_for_image))
         publisher_wake_now(c->publisher);

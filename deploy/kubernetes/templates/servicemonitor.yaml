@@ -9,6 +9,8 @@ spec:
   endpoints:
     - port: metrics
       interval: {{ .Values.monitoring.serviceMonitor.interval }}
+      relabelings: # the alerts tell clusters apart by this label
+        - {targetLabel: cluster, replacement: {{ printf "%s/%s" .Release.Namespace (include "weir.name" .) | quote }}}
       {{- with include "weir.monitoringSecret" . }}
       scheme: https
       tlsConfig:

@@ -118,6 +118,13 @@ export function brokersSection(s, figuresOf) {
     div('cards', [...s.brokers, ...controllers].sort((a, b) => a.id - b.id).map(b => brokerCard(s, b, figuresOf))));
 }
 
+// ---- the backup ----
+
+export function backupSection({backup: b}) {
+  const age = () => b.age < 0 ? 'no restore point is known to be complete' : `the last complete restore point is ${duration(b.age)} old`;
+  return div('', b && section('Backup', `${age()}; a point is due every ${duration(b.interval)}`));
+}
+
 // ---- moves ----
 
 const partitionLink = m => link({topic: m.topic}, `${m.topic}-${m.partition}`);

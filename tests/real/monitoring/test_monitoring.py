@@ -57,7 +57,7 @@ class Prometheus(PrometheusServer):
     def wait_for_panels(self, is_wanted):
         panels = json.loads((FILES / "dashboard.json").read_text())["panels"]
         for expression in filter(is_wanted, (target["expr"] for panel in panels for target in panel.get("targets", ()))):
-            self.wait_for_data(expression.replace("$__rate_interval", "10s"))
+            self.wait_for_data(expression.replace("$__rate_interval", "10s").replace("$cluster", ""))
 
     def wait_for_alerts(self, *names):
         since = time.time()
@@ -115,6 +115,128 @@ def test_an_upgrade_that_is_unfinished_after_a_day_fires_an_alert(tmp_path):
 
     (tmp_path / "cases.yml").write_text(json.dumps({"rule_files": [str(FILES / "alerts.yml")], "tests": [case(600, 0), case(1500, 1)]}))
     run("promtool", "test", "rules", tmp_path / "cases.yml")
+
+
+def check_alerts(tmp_path, series, *expected):
+    """promtool runs alerts.yml on made-up series, with one value a minute. expected: (minute, alert, [labels of each that fires])."""
+    tests = [{"expr": f'ALERTS{{alertname="{alert}", alertstate="firing"}}', "eval_time": f"{minute}m",
+              "exp_samples": [{"labels": f'ALERTS{{alertname="{alert}", alertstate="firing", {labels}}}', "value": 1} for labels in firing]}
+             for minute, alert, firing in expected]
+    case = {"interval": "1m", "input_series": [{"series": name, "values": values} for name, values in series.items()], "promql_expr_test": tests}
+    (tmp_path / "cases.yml").write_text(json.dumps({"rule_files": [str(FILES / "alerts.yml")], "tests": [case]}))
+    run("promtool", "test", "rules", tmp_path / "cases.yml")
+
+
+@pytest.mark.needs("promtool")
+def test_no_alert_mixes_two_clusters(tmp_path):
+    """The healthy cluster b hides no problem of the cluster a, and their sums and versions cause no alert together."""
+    series = {}
+    for cluster, has_controller, version in (("a", 0, "0.4.0"), ("b", 1, "0.5.0")):
+        labels = f'job="weir", cluster="{cluster}", instance="{cluster}1"'
+        series |= {f"weir_quorum_leader_known{{{labels}}}": f"{has_controller}x1500", f"weir_partitions{{{labels}}}": "9x1500",
+                   f'weir_build_info{{{labels}, version="{version}"}}': "1x1500",
+                   f'weir_group_lag_records{{{labels}, group="g", topic="t"}}': "6000+1x1500"}
+    series['weir_backup_interval_seconds{job="weir", cluster="b", instance="b1"}'] = "60x1500"
+    check_alerts(tmp_path, series, (5, "WeirNoController", ['job="weir", cluster="a", severity="critical"']),
+                 (60, "WeirConsumersFallBehind", []), (60, "WeirRestorePointAgeAbsent", []), (1490, "WeirVersionsDiffer", []))
+
+
+def test_each_aggregation_and_join_of_the_alerts_keeps_the_cluster():
+    expressions = " ".join(re.findall(r"expr: (.*)", (FILES / "alerts.yml").read_text()))
+    operators = re.findall(r"\b(?:sum|min|max|avg|count|group|topk|bottomk|quantile|stddev|scalar|on|without|ignoring) ?(?:by )?\([^)]*", expressions)
+    assert len(operators) > 20 and [operator for operator in operators if not re.search(r"\b(by|on) \(job, cluster", operator)] == []
+
+
+@pytest.mark.needs("promtool")
+def test_the_first_loss_and_the_first_damage_fire_alerts(tmp_path):
+    """Neither series has an earlier value to rise from. The alert about the loss lasts its hour although the broker has died."""
+    series = {'weir_records_given_up_time_seconds{instance="a", topic="t", partition="0"}': "_x9 600 stale",
+              'weir_damage_found_total{instance="a"}': "_x9 1x20", 'process_start_time_seconds{instance="a"}': "_x9 500x20"}
+    loss = ['topic="t", partition="0", severity="warning"']
+    check_alerts(tmp_path, series, (10, "WeirRecordsGivenUp", loss), (60, "WeirRecordsGivenUp", loss), (71, "WeirRecordsGivenUp", []),
+                 (10, "WeirDamageFound", ['instance="a", severity="warning"']))
+
+
+@pytest.mark.needs("promtool")
+def test_a_stuck_group_and_the_lag_in_time_fire_alerts(tmp_path):
+    """The group `idle` is far behind too, but its coordinator takes it for abandoned."""
+    series = {'weir_finding{finding="GROUP_STUCK", group="stuck"}': "1x10", 'weir_finding{finding="GROUP_LATE", group="late"}': "1x10",
+              'weir_group_lag_seconds{group="late", topic="t"}': "2000+60x10", 'weir_group_lag_seconds{group="idle", topic="t"}': "90000+60x10"}
+    check_alerts(tmp_path, series, (6, "WeirGroupStuck", ['group="stuck", severity="warning"']),
+                 (6, "WeirGroupLate", ['group="late", severity="warning"']))
+
+
+def firing(prometheus, alert):
+    """Returns the summaries of the alerts with that name."""
+    alerts = json.loads(http_get(prometheus.port, "/api/v1/alerts"))["data"]["alerts"]
+    return [each["annotations"]["summary"] for each in alerts if each["labels"]["alertname"] == alert and each["state"] == "firing"]
+
+
+def findings_everywhere(node):
+    """Returns the texts of the findings that `weir status`, the status page and `weir ui` show."""
+    sources = (node.weir("status --json", code=None).stdout, http_get(node.metrics_port, "/status.json"), node.weir("status --overview").stdout)
+    return [" | ".join(finding["what"] for finding in json.loads(text)["findings"]) for text in sources]
+
+
+@pytest.mark.needs("prometheus")
+def test_an_alert_names_its_cluster_and_its_certificate(tmp_path):
+    """One of two clusters has a certificate that ends tomorrow, which status and both pages show too. Clusters without names are noticed."""
+    authority = Authority(tmp_path / "authority")
+    nodes = {name: add_tls_listeners(serve_metrics(Node(tmp_path / name)), authority, A=authority.issue(name, days=days)).start()
+             for name, days in (("old", 1), ("new", 30))}
+    named = [{"targets": [f"127.0.0.1:{node.metrics_port}"], "labels": {"cluster": name}} for name, node in nodes.items()]
+    jobs = [{"job_name": "weir", "static_configs": named},
+            {"job_name": "careless", "static_configs": [{"targets": [target for each in named for target in each["targets"]]}]}]
+    config = {"global": {"scrape_interval": "1s", "evaluation_interval": "1s"}, "rule_files": ["rules.yml"], "scrape_configs": jobs}
+    rules = re.sub(r"for: \d+m", "for: 1s", (FILES / "alerts.yml").read_text())
+    prometheus = PrometheusServer(tmp_path / "prometheus", {"prometheus.yml": json.dumps(config), "rules.yml": rules})
+    prometheus.wait_for_data('ALERTS{alertname="WeirClustersMixed", alertstate="firing", job="careless"}')
+    prometheus.wait_for_data('ALERTS{alertname="WeirCertificateEnds", job="weir"}')
+    assert not prometheus.query('ALERTS{alertname="WeirClustersMixed", job="weir"} or ALERTS{alertname=~"WeirCert.*", cluster="new"}')
+    assert any(summary.startswith("Cluster old: A certificate of the listener A") for summary in firing(prometheus, "WeirCertificateEnds"))
+    until("all show it", lambda: all("a certificate of node 1 (listener A) has 23 h" in text for text in findings_everywhere(nodes["old"])),
+          state=lambda: findings_everywhere(nodes["old"]))
+    nodes["old"].weir("status", code=2)
+    nodes["new"].weir("status")
+
+
+@pytest.mark.needs("prometheus")
+@pytest.mark.parametrize("by_operator", [False, True])
+def test_an_unclean_election_warns_everywhere(tmp_path, by_operator):
+    """The old leader's records are gone, so nothing is set aside. The warning outlasts the controller that has decided, and a restart."""
+    def counted(series):
+        return sum(float(line.split()[-1]) for node in cluster.nodes for line in http_get(node.metrics_port, "/metrics").splitlines()
+                   if line.startswith(series + " "))
+
+    def all_warn():
+        return all("acknowledged records of t-0 may be lost" in text for text in findings_everywhere(third))
+
+    cluster = MonitoredCluster(tmp_path).start()
+    first, second, third = cluster.nodes
+    prometheus = Prometheus(cluster, minute=60)
+    clients.create_topic(cluster, "t", assignment=[[1, 2]],
+                         config={"unclean.leader.election.enable": str(not by_operator).lower(), "min.insync.replicas": "1"})
+    second.stop()
+    first.weir("produce", "--topic", "t", input="only on the first\n")
+    assert "\nweir_isr_shrinks_total 1\n" in http_get(first.metrics_port, "/metrics")
+    first.stop()
+    shutil.rmtree(next(first.data.glob("**/t-0")))
+    second.start()
+    if by_operator:
+        third.weir("leader-election --election-type unclean --topic t --partition 0 --yes")
+    until("the alert fires", lambda: firing(prometheus, "WeirRecordsGivenUp"))
+    assert firing(prometheus, "WeirRecordsGivenUp")[0].startswith("Acknowledged records of t-0 may be lost")
+    second.wait_for_output("WARN [metadata] t-0: broker 2 became the leader in an unclean election")
+    first.start()
+    until("the old leader is in sync", lambda: counted("weir_isr_expands_total") == 1)
+    assert counted("weir_unclean_leader_elections_total") == counted('weir_records_given_up_total{decision="elected_uncleanly"}') == 1
+    for node in cluster.nodes:
+        until("all warn", all_warn, state=lambda: findings_everywhere(third))
+        node.stop()
+        node.start()
+    until("all warn", all_warn, state=lambda: findings_everywhere(third))
+    assert firing(prometheus, "WeirRecordsGivenUp")
+    assert third.weir("events --kind loss --warnings --topic t").stdout.count("unclean election") == 1
 
 
 @pytest.mark.needs("prometheus")
@@ -246,7 +368,7 @@ def test_damage_is_shown_until_it_is_given_up(tmp_path):
     assert f"weir {skip}" in http_get(prometheus.port, "/api/v1/alerts")
 
     first.weir(skip, "--yes")
-    browser.wait_for_texts("Everything works")
+    browser.wait_for_texts("Acknowledged records of t-0 may be lost")
     until("the alerts have ended", lambda: not prometheus.query('ALERTS{alertname=~"WeirRecordsLost|WeirRepairWaits"}'))
     cluster.stop()
 

@@ -134,6 +134,8 @@ def test_last_voter_is_recovered(cluster):
 
     survivor.start()
     assert "before" in topic_names(survivor)
+    survivor.wait_for_output("before-0: `weir quorum recover`")
+    assert "before-0" in survivor.weir("events --kind loss", code=None).stdout
     create_topics(survivor, "after")
     quorum = describe_quorum(survivor)
     assert quorum.epoch > 1000 and list(quorum.voters) == [survivor.id]

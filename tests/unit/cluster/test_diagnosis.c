@@ -287,6 +287,52 @@ static void broker_of_hidden_topics_down(struct world *w)
     drained_broker_down(w);
     w->view.unlisted_replicas = 1;
 }
+#define REPORT(w, broker, ...)                                                                               \
+    view_add_status(&(w)->arena, &(w)->view, &(w)->brokers[broker], &(struct NodeStatusResponse){__VA_ARGS__})
+static void certificate_lasts(struct world *w)
+{
+    REPORT(w, 1, .certificate_listener = SLICE("A"), .certificate_seconds_left = 14 * 86400);
+}
+static void certificate_expires(struct world *w)
+{
+    REPORT(w, 1, .certificate_listener = SLICE("A"), .certificate_seconds_left = 2 * 86400);
+}
+static void certificate_ends(struct world *w)
+{
+    REPORT(w, 1, .certificate_listener = SLICE("A"), .certificate_seconds_left = 52);
+}
+static void certificate_has_ended(struct world *w)
+{
+    REPORT(w, 1, .certificate_listener = SLICE("A"), .certificate_seconds_left = -5);
+}
+static void transaction_hangs(struct world *w)
+{
+    REPORT(w, 1, .transaction_age_ms = 16 * 60000);
+}
+static void compaction_is_behind(struct world *w)
+{
+    REPORT(w, 1, .compaction_delay_ms = 7 * 3600000);
+}
+static void report_given_up(struct world *w, int minutes_ago)
+{
+    struct NodeStatusResponse_GivenUp row = {
+        .partition = SLICE("t-0"), .reason = SLICE("why"), .age_ms = minutes_ago * 60000};
+
+    for (int i = 0; i < 2; i++)
+        REPORT(w, i, .given_up = {&row, 1});
+}
+static void records_given_up(struct world *w)
+{
+    report_given_up(w, 59);
+}
+static void records_given_up_earlier(struct world *w)
+{
+    report_given_up(w, 60);
+}
+static void records_given_up_yesterday(struct world *w)
+{
+    report_given_up(w, 24 * 60);
+}
 static void forbidden(struct world *w)
 {
     w->view.forbidden = true;
@@ -299,6 +345,20 @@ static const struct {
     const char *first, *next;
 } CASES[] = {
     {healthy, VERDICT_OK, NULL, NULL},
+    {certificate_lasts, VERDICT_OK, NULL, NULL},
+    {certificate_expires, VERDICT_WARNING, "a certificate of node 2 (listener A) has ", "renew it"},
+    {certificate_ends, VERDICT_CRITICAL, "a certificate of node 2 (listener A) has 52 s left",
+     "renew it now"},
+    {certificate_has_ended, VERDICT_CRITICAL, "has no time left", "renew it now"},
+    {transaction_hangs, VERDICT_WARNING, "a transaction has been open for 16 min on broker 2",
+     "find-hanging"},
+    {compaction_is_behind, VERDICT_WARNING, "a compaction on broker 2 has been due for 7 h",
+     "log.cleaner.threads"},
+    {records_given_up, VERDICT_WARNING, "acknowledged records of t-0 may be lost: 59 min ago, why",
+     "`weir events --kind loss -b h:1`"},
+    {records_given_up_earlier, VERDICT_OK, "within the last day, acknowledged records of t-0",
+     "`weir events"},
+    {records_given_up_yesterday, VERDICT_OK, NULL, NULL},
     {no_leader, VERDICT_CRITICAL, "1 partition has no leader: nobody can write or read it (topic t)",
      "look into the logs"},
     {under_min_isr, VERDICT_CRITICAL,

@@ -7,7 +7,7 @@ import {livePart, missingNodes} from './live.js';
 import {LOAD_COLUMNS, NO_LOAD} from './load.js';
 import {div, el, link, patch, section} from './shared/dom.js';
 import {inBytes, inThousands, rate, size, sum, whole} from './shared/format.js';
-import {balancerSection, brokersSection, extended, health, movesSection, problemsOf, rateTile} from './shared/overview.js';
+import {backupSection, balancerSection, brokersSection, extended, health, movesSection, problemsOf, rateTile} from './shared/overview.js';
 import {plainTable} from './shared/table.js';
 
 const ROWS_SHOWN = 5, EVENTS_SHOWN = 8;
@@ -27,7 +27,7 @@ export function clusterView(parameters, signal) {
   function draw() {
     const traffic = TRAFFIC.map(([title, key, scale]) => rateTile(title, graphs[key]?.at(-1) ?? null, scale, graphs[key]));
     patch(cluster, el('section', {}, health(s)), s.brokers && [el('section', {className: 'tiles'}, traffic),
-      brokersSection(s, n => nodeFigures(n, totals.find(b => b.node === n.id))), balancerSection(s), movesSection(s)]);
+      brokersSection(s, n => nodeFigures(n, totals.find(b => b.node === n.id))), backupSection(s), balancerSection(s), movesSection(s)]);
   }
 
   async function updateCluster() {

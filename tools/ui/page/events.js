@@ -11,7 +11,7 @@ const EVENTS_MAX = 1000;
 const OPEN_MS = 11 * 60 * 1000; // a node counts the repetitions of an event for up to ten minutes, so an older line doesn't change
 const PERIODS = [['1h', 'The last hour'], ['12h', 'The last 12 hours'], ['24h', 'The last day'], ['7d', 'The last week'], ['3650d', 'All that is kept']];
 const KINDS = [['', 'All kinds'], ['node', 'Nodes'], ['partition', 'Partitions'], ['balancer', 'The balancer'], ['change', 'Changes by users'],
-  ['group', 'Groups'], ['client', 'Quotas, logins, denials'], ['problem', 'Other problems']];
+  ['group', 'Groups'], ['client', 'Quotas, logins, denials'], ['loss', 'Lost records'], ['problem', 'Other problems']];
 const SUBJECTS = ['topic', 'group', 'user'];
 
 const subjectLinks = e => [[e.topic, topicLink], [e.group, groupLink], [e.user, userLink]]

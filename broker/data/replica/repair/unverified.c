@@ -1,4 +1,5 @@
 #include "base/cover.h"
+#include "base/trace.h"
 #include "broker/data/replica/partitions_internal.h"
 #include "broker/data/replica/repair/repair.h"
 #include "broker/data/replica/repair/repair_attempt.h"
@@ -219,6 +220,8 @@ static void believe_log(struct repair_attempt *r, struct partition *p)
 {
     if (p->rep.n == 0 && partition_tier(p))
         local_tier_note_unverified(p, partition_tier(p)->end);
+    if (r->unverified.step.is_unconfirmed)
+        TRACE(r->ps->io, log_believed, log_name(p->log));
     log_set_verified(p->log);
     store_offsets_changed(r->ps->store); /* the next checkpoint saves it */
     watchers_wake_followers(p);

@@ -193,7 +193,7 @@ static struct unverified_step believe_or_copy(const struct unverified_case *c)
     if (awaits_better_log)
         return WAIT;
     COVER(log_is_believed_for_lack_of_a_better_one);
-    return (struct unverified_step){.action = UNVERIFIED_BELIEVE};
+    return (struct unverified_step){.action = UNVERIFIED_BELIEVE, .is_unconfirmed = true};
 }
 
 struct unverified_step unverified_decide(const struct unverified_case *c)

@@ -66,6 +66,7 @@ struct unverified_step {
     } action;
     struct offset_range missing;
     const struct replica_facts *source;
+    bool is_unconfirmed; /* the log is believed only for lack of a better one (rule 4) */
 };
 struct unverified_step unverified_decide(const struct unverified_case *c);
 

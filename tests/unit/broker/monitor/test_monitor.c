@@ -7,6 +7,7 @@
 #include "broker/monitor/status.h"
 #include "broker/monitor/system.h"
 #include "broker/node/health_problem.h"
+#include "cluster/diagnosis.h"
 #include "proto/schema/ConsumerGroupHeartbeat.h"
 #include "proto/schema/FindCoordinator.h"
 #include "proto/schema/JoinGroup.h"
@@ -153,6 +154,10 @@ TEST(monitor, metrics_count_what_clients_did)
     CHECK(strstr(text, "\nweir_controller_active 1\n"));
 #define NODE        1
 #define BUILD       0
+#define CLUSTER     0
+#define FINDING     0
+#define DECISION    0
+#define GIVEN_UP    0
 #define API         0
 #define PHASE       0
 #define LISTENER    0
@@ -766,5 +771,174 @@ TEST(monitor, shows_the_backlog_of_compaction)
     node_run(w, 40000);
     CHECK_EQ((int)read_metric(w, "weir_compaction_backlog_bytes"), 0);
     CHECK_EQ((int)read_metric(w, "weir_compaction_delay_seconds"), 0);
+    node_world_drop(w);
+}
+
+/* ---- one list of findings ---- */
+
+/* Returns the text of the finding as `weir status` gets it from this node, or "" if the node doesn't have the finding. */
+static const char *finding_in_status(struct node_world *w, enum finding_id id)
+{
+    struct NodeStatusRequest *in = node_in(w, 0, API_NodeStatus);
+    struct arena *a = &w->requests[0].arena;
+    struct view_broker broker = {.id = 1};
+    struct view v = {.brokers = &broker, .n_brokers = 1, .controller = 1};
+
+    in->brief = in->with_times = true;
+    view_add_status(a, &v, &broker, node_request(w, 0, -1, in));
+    const struct diagnosis d = diagnose(a, &v, "");
+
+    each (f, d)
+        if (f->id == id)
+            return f->what;
+    return "";
+}
+
+/* `weir status`, the page and the metric for the alerts all have the finding. `labels` are the metric's further labels. */
+static void check_found_everywhere(struct node_world *w, enum finding_id id, const char *text,
+                                   const char *labels)
+{
+    char series[200];
+
+    node_run(w, 300); /* the collectors keep their numbers for a moment */
+    const char *shown = finding_in_status(w, id);
+
+    if (!strstr(shown, text))
+        test_fail(__FILE__, __LINE__, "status says \"%s\"", shown);
+    check_response(w, GET("/status.json"), "HTTP/1.1 200 ", text);
+    snprintf(series, sizeof(series), "\nweir_finding{finding=\"%s\"%s} 1\n", finding_kinds[id].name, labels);
+    check_response(w, GET("/metrics"), "HTTP/1.1 200 ", series);
+}
+
+static struct node_world *world_with_records(void)
+{
+    struct node_world *w = node_world_new(1, 1, with_groups, 3);
+
+    CHECK_EQ(node_topic(w, "a", 1, NULL, 0), 0);
+    CHECK_EQ(node_produce(w, "a", 0, &(struct node_batch){.producer_id = -1, .n = 7})->error_code, 0);
+    return w;
+}
+
+static void skip_damage(struct node_world *w)
+{
+    node_world_stop(w);
+    CHECK_OK(sim_file_put(w->sim, 1, "/data/0/a-0/00000000000000000000.log", "", 0));
+    node_world_start(w);
+    CHECK_EQ(node_offset(w, "a", 0, -1), 7);
+    node_run(w, 1000);
+    node_skip_damage(w, "a");
+}
+
+static void remove_manifest(struct node_world *w)
+{
+    char path[64];
+
+    node_world_stop(w);
+    for (int generation = 0; generation < 20; generation++) {
+        snprintf(path, sizeof(path), "/data/0/a-0/weir-manifest.%d.deleted", generation);
+        (void)sim_file_remove(w->sim, 1, path);
+    }
+    node_world_start(w);
+}
+
+static const struct {
+    void (*cause)(struct node_world *w);
+    const char *series;
+} LOSSES[] = {{skip_damage, "weir_records_given_up_total{decision=\"damage_skipped\"}"},
+              {remove_manifest, "weir_records_given_up_total{decision=\"log_believed\"}"}};
+
+/* The counter exists before the first loss, so that Prometheus sees it rise. */
+TEST_EACH(monitor, a_decision_that_gives_up_records_is_counted_and_names_its_partition, LOSSES)
+{
+    struct node_world *w = world_with_records();
+
+    CHECK_EQ((int)read_metric(w, row->series), 0);
+    row->cause(w);
+    (void)node_offset(w, "a", 0, -1);
+    node_run(w, 5000);
+    CHECK((int)read_metric(w, row->series) >= 1);
+    check_found_everywhere(w, FINDING_RECORDS_GIVEN_UP, "a-0", "");
+    check_response(w, GET("/metrics"), "HTTP/1.1 200 ",
+                   "\nweir_records_given_up_time_seconds{topic=\"a\",partition=\"0\"} ");
+    node_world_drop(w);
+}
+
+/* A kill loses nothing, not even of a topic that is new, so it causes no warning. */
+TEST(monitor, a_kill_gives_up_no_records)
+{
+    struct node_world *w = world_with_records();
+
+    node_world_crash(w, SIM_PROCESS);
+    node_world_start(w);
+    CHECK_EQ(node_offset(w, "a", 0, -1), 7);
+    node_run(w, 5000);
+    CHECK_STR(finding_in_status(w, FINDING_RECORDS_GIVEN_UP), "");
+    node_world_drop(w);
+}
+
+TEST(monitor, a_restart_keeps_the_warning_of_a_loss)
+{
+    struct node_world *w = world_with_records();
+
+    skip_damage(w);
+    node_run(w, 5000);
+    node_world_crash(w, SIM_PROCESS);
+    node_world_start(w);
+    check_found_everywhere(w, FINDING_RECORDS_GIVEN_UP, "acknowledged records of a-0 may be lost", "");
+    node_world_drop(w);
+}
+
+/* Lets time pass, while a member of the group "stuck" sends heartbeats and commits nothing. */
+static void hang_for_minutes(struct node_world *w, int32_t *member_epoch, int minutes)
+{
+    struct slice topic = SLICE("a");
+
+    for (int i = 0; i < 2 * minutes; i++) {
+        struct ConsumerGroupHeartbeatRequest *in = node_in(w, 0, API_ConsumerGroupHeartbeat);
+
+        in->group_id = SLICE("stuck");
+        in->member_id = SLICE("m");
+        in->member_epoch = *member_epoch;
+        in->rebalance_timeout_ms = 10000;
+        in->subscribed_topic_names.v = &topic;
+        in->subscribed_topic_names.n = 1;
+        in->topic_partitions.n = 0;
+        const struct ConsumerGroupHeartbeatResponse *out = node_request(w, 0, -1, in);
+
+        CHECK_EQ(out->error_code, 0);
+        *member_epoch = out->member_epoch;
+        node_run(w, 30000);
+    }
+}
+
+/* The groups have five records to read, far below the limit in records. Neither a console's group nor one that keeps up is named. */
+TEST_LONG(monitor, a_stuck_group_and_the_lag_in_time_are_findings)
+{
+    struct node_world *w = world_with_records();
+    int32_t member_epoch = 0;
+
+    commit(w, "stuck", "a", 0, 1, 2, SLICE(""));
+    commit(w, "gone", "a", 0, 1, 2, SLICE(""));
+    commit(w, "console-consumer-1", "a", 0, 1, 2, SLICE(""));
+    commit(w, "current", "a", 0, 1, 7, SLICE(""));
+    hang_for_minutes(w, &member_epoch, 11);
+    check_found_everywhere(w, FINDING_GROUP_STUCK,
+                           "group stuck is stuck: its next record, at offset 2 of a-0", ",group=\"stuck\"");
+    hang_for_minutes(w, &member_epoch, 20);
+    check_found_everywhere(w, FINDING_GROUP_LATE, "consumer group gone is ", ",group=\"gone\"");
+    node_world_drop(w);
+}
+
+TEST(monitor, status_gets_the_times_without_waiting_for_a_thread_that_hangs)
+{
+    struct node_world *w = node_world_new(4, 1, sets, 3);
+    struct holder holder = {.io = w->whole->io};
+    const int64_t began_ns = sim_now(w->sim);
+
+    sim_disk_stall(w->sim, 1, began_ns + 2000 * NS_PER_MS);
+    loop_post(w->whole->node->serving->v[1]->loop, &holder.msg, hold_loop);
+    (void)finding_in_status(w, FINDING_TRANSACTION_HANGS);
+    CHECK(sim_now(w->sim) - began_ns < 1000 * NS_PER_MS);
+    node_run(w, 3000);
     node_world_drop(w);
 }

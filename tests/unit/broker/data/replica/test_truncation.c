@@ -138,7 +138,7 @@ static const struct {
               {"log.set.aside.max.bytes=1000", true, 1, 1},
               {"log.set.aside.max.bytes=100", false, 0, 0}};
 
-/* The settings limit time and space. Records that don't fit stay in the log. */
+/* The settings limit time and space. Records that don't fit stay in the log, and records that go without a copy cause a warning. */
 TEST_EACH(truncation, what_is_set_aside_is_limited, limits)
 {
     struct cluster c;
@@ -148,6 +148,8 @@ TEST_EACH(truncation, what_is_set_aside_is_limited, limits)
     CHECK_EQ(has_truncated(&c), row->truncates);
     CHECK_EQ(find_set_aside(&c.nodes, 0).n, row->files);
     CHECK_EQ(has_alarm(&c.nodes), row->files > 0);
+    CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_committed_records_dropped),
+             row->truncates && row->files == 0);
     three_nodes_run(&c.nodes, 20000);
     CHECK_EQ(find_set_aside(&c.nodes, 0).n, row->files_later);
     three_nodes_drop(&c.nodes);

@@ -73,6 +73,7 @@ struct ctl_rules {
     int32_t default_partitions; /* num.partitions */
     int32_t default_replication_factor;
     bool delete_topics;       /* delete.topic.enable */
+    int64_t keep_deleted_ms;  /* the current deleted.topic.retention.ms */
     int kraft_version;        /* the quorum's current kraft.version */
     int32_t mutation_burst_s; /* controller.quota.window.num times controller.quota.window.size.seconds */
     /* The most bytes of memory that the metadata may take on one node, or 0 for no limit. reserve_memory() in
@@ -316,6 +317,7 @@ void decide_elect_leaders(const struct image *tip, const void *in, void *out, st
 void decide_alter_reassignments(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 void decide_alter_scram(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 void decide_restore(const struct image *tip, const void *in, void *out, struct ctl_out *o);
+void decide_undelete_topic(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 void decide_list_reassignments(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 
 /* The input of decide_broker_registration(): the request, and what the active controller knows from its
@@ -386,6 +388,10 @@ void decide_unclean_leaders(const struct image *tip, const void *in, void *out, 
  * has failed in the middle of fencing or unfencing a broker. `in` is unused. `out` is a zeroed struct
  * balance_done. */
 void decide_stranded_leaders(const struct image *tip, const void *in, void *out, struct ctl_out *o);
+
+/* Forgets the deleted topics that have been kept long enough, or that exceed the limit on their memory. `in`
+ * and `out` are unused. */
+void decide_forget_deleted_topics(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 
 /* The result of decide_give_way(). That decision moves leaderships from unhealthy replicas to healthier ones,
  * takes unhealthy replicas out of ISRs, and completes the reassignments that have waited for a repair

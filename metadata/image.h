@@ -184,6 +184,8 @@ size_t image_token_bytes(const struct DelegationTokenRecord *r);
 
 struct image_tier; /* what a partition has in tiered storage; see kinds/tiers.h */
 
+struct image_deleted_topic; /* see kinds/deleted_topics.h */
+
 /* One client quota. `quota.remove` is always false here. */
 struct image_quota {
     struct pval ref;
@@ -402,8 +404,8 @@ struct image_diff {
 /* Calls the callbacks in `ops` for each difference between the two images. If `before` is NULL, everything in
  * `after` is reported as new. */
 void image_diff(const struct image *before, const struct image *after, const struct image_diff *ops);
-/* Returns true if both images hold the same metadata. Ignores which users own the metadata, and the offset,
- * epoch and time of the last record. */
+/* Returns true if both images hold the same metadata. Ignores which users own the metadata, the deleted
+ * topics, and the offset, epoch and time of the last record. */
 bool image_equal(const struct image *a, const struct image *b, struct heap *h);
 /* Returns a hash of the metadata. Equal images have equal hashes, also in different processes. */
 uint64_t image_hash(const struct image *i, struct heap *h);

@@ -1,6 +1,7 @@
 /* Compares two images: calls back for each thing that was added, changed or removed. Parts that both images
  * share cost nothing. Also lists an image as metadata records, and computes its hash from them. */
 #include "base/containers/map.h"
+#include "metadata/kinds/deleted_topics.h"
 #include "metadata/kinds/kinds.h"
 #include "metadata/kinds/tiers.h"
 #include "proto/order.h"
@@ -181,6 +182,16 @@ static void encode_for_comparison(struct meta_record *r, struct bytes *out)
     arena_drop(&a);
 }
 
+/* Like image_records_next(), but skips the deleted topics, which the snapshots of Kafka and of older releases
+ * lack. */
+static bool next_compared_record(struct image_records *records, struct meta_record *out)
+{
+    while (image_records_next(records, out))
+        if (out->type != RECORD_NO_OP)
+            return true;
+    return false;
+}
+
 /* Replaces the contents of `out` by the iterator's next record, encoded for a comparison. Returns false at
  * the end. */
 static bool encode_next_record(struct image_records *records, struct bytes *out)
@@ -188,7 +199,7 @@ static bool encode_next_record(struct image_records *records, struct bytes *out)
     struct meta_record r;
 
     out->len = 0;
-    if (!image_records_next(records, &r))
+    if (!next_compared_record(records, &r))
         return false;
     encode_for_comparison(&r, out);
     return true;
@@ -209,7 +220,7 @@ bool image_equal(const struct image *a, const struct image *b, struct heap *h)
 
     struct meta_record surplus;
 
-    if (equal && image_records_next(&records_b, &surplus))
+    if (equal && next_compared_record(&records_b, &surplus))
         equal = false;
     bytes_drop(&encoded_a);
     bytes_drop(&encoded_b);
@@ -227,6 +238,8 @@ struct hash_walk {
 
 static uint64_t record_hash(struct hash_walk *w, struct meta_record r)
 {
+    if (r.type == RECORD_NO_OP) /* a deleted topic, which image_equal() ignores too */
+        return 0;
     w->encoded.len = 0;
     record_encode(&r, &w->encoded);
     return map_hash(1, bytes_slice(&w->encoded));

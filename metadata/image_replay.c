@@ -5,15 +5,6 @@
 #include "metadata/kinds/kinds.h"
 #include <inttypes.h>
 
-const char *refuse_no_op(const struct image *i, const struct meta_record *r, struct arena *a)
-{
-    return NULL;
-}
-
-void replay_no_op(struct image *i, struct free_list *fl, const struct meta_record *r)
-{
-}
-
 const char *refuse_producer_ids(const struct image *i, const struct meta_record *r, struct arena *a)
 {
     const int64_t next = r->producer_ids.next_producer_id;

@@ -498,7 +498,7 @@ enum err record_of_message(const struct record_message *m, struct arena *a, stru
         return convert_fence_record(((const struct UnfenceBrokerRecord *)m->v)->id,
                                     ((const struct UnfenceBrokerRecord *)m->v)->epoch, -1, out);
     case METADATA_ZkMigrationStateRecord: /* Kafka 3 writes it into every log; Kafka 4 ignores it too */
-        out->type = RECORD_NO_OP;
+        *out = (struct meta_record){.type = RECORD_NO_OP};
         return E_OK;
     default:
         return E_UNSUPPORTED_VERSION;

@@ -3,6 +3,7 @@
 #include "bucket/sweep/marking.h"
 #include "base/check.h"
 #include "base/containers/map.h"
+#include "metadata/kinds/deleted_topics.h"
 #include "metadata/kinds/tiers.h"
 
 /* A sweep marks each run of each point, so the filter must be fast rather than exact. */
@@ -120,13 +121,37 @@ static enum err mark_catalog(struct marking *m, const struct object_ref *ref)
     return err;
 }
 
-static enum err mark_tier(struct marking *m, const struct image_tier *tier)
+static enum err mark_tier(struct marking *m, struct slice catalog)
 {
     struct object_ref ref;
 
-    if (!object_ref_decode(tier->catalog, &ref) || !ref.id.kind)
+    if (!object_ref_decode(catalog, &ref) || !ref.id.kind)
         return bucket_fail(m->call, E_CORRUPT_MESSAGE, "the metadata names no valid object");
     return mark_catalog(m, &ref);
+}
+
+/* Marks the tiered records of the topics that can still be undeleted. An operator may have removed such
+ * objects on purpose (discard.h), so a lost catalog doesn't stop the sweep. */
+static enum err mark_deleted_topics(struct marking *m, const struct image *image)
+{
+    struct image_deleted_topics all = image_deleted_topics_all(image);
+    enum err err = E_OK;
+    struct arena a;
+
+    arena_init(&a, m->call->heap, SIZE_MAX);
+    for (const struct image_deleted_topic *d; !err && (d = image_deleted_topics_next(&all));) {
+        struct slice rest = d->records;
+
+        for (struct meta_record r; !err && deleted_topic_next_record(&rest, &a, &r);) {
+            if (r.type == RECORD_TIER && r.tier.catalog.len > 0)
+                err = mark_tier(m, r.tier.catalog);
+            if (object_is_lost(err))
+                err = E_OK;
+        }
+        arena_reset(&a);
+    }
+    arena_drop(&a);
+    return err;
 }
 
 enum err mark_tiers(struct marking *m, const struct image *image)
@@ -136,7 +161,7 @@ enum err mark_tiers(struct marking *m, const struct image *image)
     for (const struct image_tier *t; (t = image_tiers_next(&all));) {
         if (t->catalog.len == 0)
             continue;
-        const enum err err = mark_tier(m, t);
+        const enum err err = mark_tier(m, t->catalog);
         if (err) {
             const struct slice name = image_topic_by_id(image, t->topic)->name;
             char cause[BUCKET_WHY_MAX];
@@ -146,7 +171,7 @@ enum err mark_tiers(struct marking *m, const struct image *image)
                                cause);
         }
     }
-    return E_OK;
+    return mark_deleted_topics(m, image);
 }
 
 enum err mark_point(struct marking *m, const struct object_id *id, struct object_id *previous)

@@ -39,6 +39,8 @@ struct slice topic_setting(const struct image *tip, const struct ctl_rules *rule
  * says how to lift the protection. Every decision that removes a topic must call this function first. */
 struct api_error check_deletion_protection(const struct image *tip, struct ctl_out *o,
                                            const struct image_topic *t);
+/* Checks that a new topic's name is valid, is free, and can't be confused with another topic's name. */
+struct api_error check_new_name(const struct image *tip, struct ctl_out *o, struct slice name);
 /* One change of a setting. A null `value` removes the setting. check_configs() checks that a resource's
  * settings would be valid after `n` such changes. */
 struct config_change {
@@ -70,6 +72,13 @@ size_t configs_growth(const struct image *tip, struct slice owner, enum config_r
 /* Writes the metadata records that must come before the ELR feature (KIP-966) is enabled. These records make
  * min.insync.replicas the same for all brokers. */
 void emit_elr_prerequisites(const struct image *tip, struct ctl_out *o);
+
+/* ---- deleted_topics.c ---- */
+
+/* Writes the records that delete the topic, and that remember the topic for an undeletion. */
+void emit_topic_removal(const struct image *tip, struct ctl_out *o, const struct image_topic *t);
+/* Writes the record after which a deleted topic can't be undeleted, and the brokers remove its files. */
+void emit_forgetting(struct ctl_out *o, struct uuid deleted_id, bool glued);
 
 /* ---- tiers.c ---- */
 

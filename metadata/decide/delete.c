@@ -80,10 +80,8 @@ static void delete_topic(const struct image *tip, const struct image_topic *t,
 
     if (!e.err)
         e = spend_mutations(o, STRICT_SINCE, t->partitions.count);
-    if (!e.err) {
-        ctl_emit(o, RECORD_REMOVE_TOPIC, false)->remove_topic.topic_id = t->id;
-        o->cost++; /* replay also removes the topic's names and settings */
-    }
+    if (!e.err)
+        emit_topic_removal(tip, o, t);
     add_delete_result(resp, arena_copy(o->arena, t->name), t->id, e);
 }
 

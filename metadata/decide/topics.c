@@ -186,8 +186,7 @@ static struct api_error check_letter_case(const struct image *tip, struct ctl_ou
                      QUOTED(name), QUOTED(other->name), b->reg.id);
 }
 
-/* Checks that a new topic's name is valid, is free, and can't be confused with another topic's name. */
-static struct api_error check_new_name(const struct image *tip, struct ctl_out *o, struct slice name)
+struct api_error check_new_name(const struct image *tip, struct ctl_out *o, struct slice name)
 {
     const struct api_error e = check_topic_name(o, name);
 

@@ -90,14 +90,14 @@ size_t image_memory_for(const struct image *i, struct metadata_amount amount)
 
 /* Returns the bytes of the kinds of metadata that have no owners, such as ACLs. The maps of those kinds count
  * their own memory (pmap_kind.size). The map of tokens does so too, for a limit of its own, but tokens have
- * owners and are left out here. */
+ * owners and are left out here. So are the deleted topics, because a deletion has to free memory at once. */
 static size_t memory_without_owners(const struct image *i)
 {
     size_t bytes = 0;
 
     for (int m = 0; m < IMAGE_MAPS; m++)
         bytes += i->maps[m].bytes;
-    return bytes - i->tokens.bytes;
+    return bytes - i->tokens.bytes - i->deleted_topics.bytes;
 }
 
 size_t image_memory(const struct image *i)

@@ -4,6 +4,7 @@
 # A request without partitions gets TopicDefaults: this broker's topic_defaults_text().
 # With a Probe, which is a reference to an object (bucket/format/object.h), the broker only looks for that object in its own folder.
 # ProbeFailure says why it hasn't found the object.
+# With OnlyDescribes, nothing changes. A leader that knows the flag sets IsDescribed, and lists the transactions that it would abort.
 api RestoreRecords key=28690 versions=0 flexible=0+ listeners=broker
 
 request
@@ -14,6 +15,7 @@ request
         EndOffset    int64        0+
         Records      records      0+
     Probe            bytes?       0+  tag=0 default=null
+    OnlyDescribes    bool         0+  tag=1
 
 response
     ErrorCode       int16        0+
@@ -22,4 +24,8 @@ response
         ErrorCode   int16        0+
         NextOffset  int64        0+
         IsComplete  bool         0+
+        IsDescribed       bool               0+  tag=0
+        OpenTransactions  []OpenTransaction  0+  tag=1
+            ProducerId    int64              0+  entity=producerId
+            FirstOffset   int64              0+
     ProbeFailure    string?      0+  tag=0 default=null

@@ -40,15 +40,37 @@ static void on_part_replicated(struct hw_wait *w, enum err err)
     shard_release(part->shard);
 }
 
+/* Lists the partition's open transactions. Damage may hide a transaction, or its marker. */
+static enum err describe_part(struct shard *shard, const struct partition *p,
+                              struct RestoreRecordsResponse_Partition *out)
+{
+    const struct producers *all = partition_producers(p);
+
+    if (partition_damage(p)->n > 0)
+        return E_KAFKA_STORAGE_ERROR;
+    PROTO_ARRAY_NEW(&shard->arena, RestoreRecordsResponse_OpenTransaction, out->open_transactions,
+                    (int32_t)all->open_n);
+    out->open_transactions.n = 0;
+    for (uint32_t i = 0; i < all->n; i++)
+        if (all->rows[i].txn_first >= 0)
+            out->open_transactions.v[out->open_transactions.n++] =
+                (struct RestoreRecordsResponse_OpenTransaction){all->rows[i].id, all->rows[i].txn_first};
+    out->is_described = true;
+    return E_OK;
+}
+
 /* Appends the restored batches to one partition, and waits until its followers have them. */
 static void restore_part(struct shard *shard, struct scatter_item *it)
 {
     struct restore_part *part = container_of(it, struct restore_part, item);
     struct partitions *ps = shard->owner->partitions;
+    const struct RestoreRecordsRequest *in = shard->scatter->request->in;
     struct partition *p;
 
     it->err = partition_find(ps, &it->id, &p);
-    if (!it->err)
+    if (!it->err && in->only_describes)
+        it->err = describe_part(shard, p, part->out);
+    else if (!it->err)
         it->err = partition_restore(ps, p, part->goal, part->batches);
     if (it->err)
         return;

@@ -59,6 +59,7 @@ static void publish_to_loops(struct control *c)
         publisher_wake_now(c->publisher);
     balancer_set_image(c->balancer, ctl_image(c->ctl), publisher_config(c->publisher));
     c->rules.hold_ms = balancer_hold_ms(c->balancer);
+    c->rules.keep_deleted_ms = config_int(publisher_config(c->publisher), C_deleted_topic_retention_ms);
     c->ops.published(c->ops.arg, ctl_image(c->ctl));
 }
 

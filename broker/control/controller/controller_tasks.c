@@ -15,10 +15,11 @@ enum {
     ELECTIONS_MAX = 1000, /* the most partitions in one decision, as in Kafka */
     /* A new controller waits this long before it looks for leaderless partitions. By then it has fenced the
      * brokers that died with the previous controller. */
-    LEADERLESS_CHECK_MS = 1000
+    LEADERLESS_CHECK_MS = 1000,
+    DELETED_TOPICS_CHECK_MS = 5000
 };
 
-enum { ELECT_PREFERRED, ELECT_UNCLEAN, ELECT_LEADERLESS, REMOVE_TOKENS, PERIODIC_TASKS };
+enum { ELECT_PREFERRED, ELECT_UNCLEAN, ELECT_LEADERLESS, REMOVE_TOKENS, FORGET_TOPICS, PERIODIC_TASKS };
 
 /* A decision that runs periodically. Most are elections. */
 struct periodic_task {
@@ -531,6 +532,8 @@ struct controller_tasks *controller_tasks_new(struct node *node, struct loop *co
                   "for partitions that the previous controller left without a leader", 0);
     periodic_init(t, &t->periodic[REMOVE_TOKENS], decide_remove_expired_tokens, NULL,
                   config_int(c, C_delegation_token_expiry_check_interval_ms));
+    periodic_init(t, &t->periodic[FORGET_TOPICS], decide_forget_deleted_topics, NULL,
+                  DELETED_TOPICS_CHECK_MS);
     return t;
 }
 

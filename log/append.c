@@ -7,6 +7,7 @@
 #include "log/producers/snapshot_files.h"
 #include "log/segment/aborted.h"
 #include "proto/bigend.h"
+#include "proto/undelete_codes.h"
 #include <stdlib.h>
 
 enum { GROUP_MAX = 32 }; /* the most batches in one write */
@@ -533,6 +534,19 @@ static enum err check_open_transaction_limit(struct log *log, const struct produ
     return E_NOT_ENOUGH_REPLICAS;
 }
 
+/* Returns the offset at which the log's topic was last undeleted, or 0 if it never was. */
+static int64_t start_of_life(const struct log *log, int32_t leader_epoch)
+{
+    const int32_t first_epoch = leader_epoch / EPOCHS_PER_LIFE * EPOCHS_PER_LIFE;
+    int64_t start = log->end;
+
+    if (first_epoch <= 0)
+        return 0;
+    for (int i = log->epochs.n - 1; i >= 0 && log->epochs.v[i].epoch >= first_epoch; i--)
+        start = log->epochs.v[i].start;
+    return start;
+}
+
 /* Checks the epoch, the sequence number and the transaction of a batch that has a producer id. For a
  * duplicate, *past receives the original batch. */
 static enum err check_producer(struct log *log, const struct log_append *a, const struct batch_view *v,
@@ -543,6 +557,7 @@ static enum err check_producer(struct log *log, const struct log_append *a, cons
 
     producer_batch_from_view(v, &b);
     b.transaction_version = a->transaction_version;
+    b.sequences_from = start_of_life(log, a->leader_epoch);
 
     const enum err err =
         producers_check(&log->producers, &b, is_from_client ? FROM_CLIENT : FROM_COORDINATOR, past);

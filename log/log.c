@@ -14,6 +14,7 @@
 #include "log/log.h"
 #include "base/check.h"
 #include "base/whole_file.h"
+#include "log/dir/kept.h"
 #include "log/log_internal.h"
 #include "log/producers/snapshot_files.h"
 
@@ -170,15 +171,15 @@ int64_t log_segment_end(const struct log *log, uint32_t i)
  * that Kafka has never used is spared the wait for that sync. */
 static enum err write_partition_metadata(struct log *log, const char *path)
 {
-    char *name = path_join(log->env->heap, path, METADATA_FILE);
-    char *tmp = path_join(log->env->heap, path, METADATA_FILE ".tmp");
+    char *name = path_join(log->env->heap, path, PARTITION_METADATA_FILE);
+    char *tmp = path_join(log->env->heap, path, PARTITION_METADATA_FILE ".tmp");
     const bool syncs = log->from_kafka && !log->env->config.never_wait;
     char id[UUID_TEXT_LEN + 1];
     struct bytes text;
 
     bytes_init(&text, log->env->heap);
     uuid_text(log->topic_id, id);
-    bytes_printf(&text, "version: 0\ntopic_id: %s", id);
+    bytes_printf(&text, PARTITION_METADATA_FORMAT, id);
 
     enum err err = whole_file_create(log->env->io, tmp, bytes_slice(&text));
     const bool is_left_over = err == E_EXISTS; /* from an earlier attempt */
@@ -272,7 +273,12 @@ enum err log_load(struct log *log, const struct log_start *from)
     log->opening = from;
     log->active_ms = io_wall_ms(log->env->io);
 
-    enum err err = log_recover(log, from);
+    enum err err = E_OK;
+
+    if (!uuid_is_zero(from->deleted_id))
+        err = kept_log_take_back(log->env->io, log->dir->path, from->deleted_id, log->name, log->topic_id);
+    if (!err)
+        err = log_recover(log, from);
     log->opening = NULL;
     log->state = err ? LOG_UNLOADED : LOG_OPEN;
     /* Two errors are no fault of the disk, and go to the caller unchanged: see log_open(). */

@@ -82,6 +82,9 @@ struct log_start {
     bool needs_id;
     /* Other brokers have the partition's records too, so records that recovery cuts off aren't lost. */
     bool is_replicated;
+    /* Not zero if the log's topic is being undeleted, and the log may be kept under this earlier id of the
+     * topic (dir/kept.h). */
+    struct uuid deleted_id;
     struct log_dir_last_run past;
 };
 /* Opens and recovers the log in the directory dir->path/name. A log that has never existed is empty, and its
@@ -137,6 +140,9 @@ enum err log_delete(struct log *log, int64_t now_ms);
  * I/O error in that sync takes the log directory offline. The log need not be loaded. Returns E_MALFORMED,
  * and leaves the directory, if the directory belongs to another topic. */
 enum err log_delete_unsynced(struct log *log, int64_t now_ms);
+/* Like log_delete_unsynced(), but gives the directory the name `kept_name` (dir/kept.h), and leaves its files.
+ * *is_kept is false if the log had no directory, or if the disk was too full for the rename. */
+enum err log_keep_unsynced(struct log *log, const char *kept_name, int64_t now_ms, bool *is_kept);
 void log_deletions_sync(struct log_env *env);
 /* Renames the partition's directory, without a sync. Returns E_FULL if the disk is full (try again later),
  * and E_EXISTS if another directory has that name. */

@@ -497,6 +497,42 @@ enum err log_delete_unsynced(struct log *log, int64_t now_ms)
     return delete_log_directory(log, now_ms, false);
 }
 
+/* Returns true if the log's directory has got the name `kept_name`. Leaves all errors to the deletion that
+ * follows otherwise. */
+static bool rename_for_keeping(struct log *log, const char *kept_name)
+{
+    const bool is_unavailable = log->dir->offline || log_is_lent(log);
+
+    if (is_unavailable || (!log_is_loaded(log) && find_own_directory(log)) || !log->dir_exists)
+        return false;
+    /* A kept log gets no checkpoint any more. Without its start offset in the manifest, an undeletion would
+     * bring back deleted records. */
+    if (log->start > 0 && log->manifest.dirty && !log_is_offline(log))
+        (void)log_sync(&log, 1, LOG_SYNC_ALL);
+    for (uint32_t i = 0; i < log->segments_n; i++)
+        segment_files_close(log->segments[i]);
+
+    char *from = log_path(log);
+    char *to = path_join(log->env->heap, log->dir->path, kept_name);
+    const bool is_renamed = !path_move(log->env->io, from, to);
+
+    if (is_renamed)
+        TRACE(log->env->io, log_deleted, log->name, to);
+    log->dir->deletions_unsynced |= is_renamed;
+    heap_free(log->env->heap, from);
+    heap_free(log->env->heap, to);
+    return is_renamed;
+}
+
+enum err log_keep_unsynced(struct log *log, const char *kept_name, int64_t now_ms, bool *is_kept)
+{
+    *is_kept = rename_for_keeping(log, kept_name);
+    if (!*is_kept)
+        return log_delete_unsynced(log, now_ms);
+    log_abandon(log);
+    return E_OK;
+}
+
 void log_deletions_sync(struct log_env *env)
 {
     each_value (dir, env->dirs) {

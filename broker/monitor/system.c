@@ -1,5 +1,6 @@
 #include "broker/monitor/system.h"
 #include "base/check.h"
+#include "broker/data/storage/kept_logs.h"
 
 /* One question to the kernel, as a job of the pool. */
 struct probe {
@@ -29,7 +30,7 @@ static void run_probe(struct pool_job *job)
     struct io *io = p->of->node->io;
 
     if (p->dir.path)
-        (void)path_space(io, p->dir.path, &p->dir.free, &p->dir.bytes);
+        (void)usable_space(p->of->node, p->dir.path, &p->dir.free, &p->dir.bytes);
     else
         process_read(io, &p->of->process);
 }

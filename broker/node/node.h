@@ -230,6 +230,8 @@ struct node {
     /* The bytes of truncated records that replicas have saved in separate files, and how many of these were
      * committed (data/storage/set_aside_files.h). */
     _Atomic int64_t set_aside_bytes, set_aside_committed_bytes;
+    /* The logs of deleted topics (data/storage/kept_logs.h); NULL until the broker has its storage. */
+    struct kept_logs *_Atomic kept_logs;
     /* The numbers of partition directories that the metadata doesn't know, and of -stray directories
      * (data/storage/set_aside_files.h). */
     _Atomic int32_t unknown_partitions, stray_partitions;

@@ -498,7 +498,7 @@ enum err log_dir_topic_id(struct io *io, const char *dir, const char *name, stru
     struct arena arena;
 
     arena_init(&arena, io_heap(io), SIZE_MAX);
-    enum err err = properties_read(io, path, "partition.metadata", "0", &arena, &p);
+    enum err err = properties_read(io, path, PARTITION_METADATA_FILE, "0", &arena, &p);
     if (!err) {
         const char *id = properties_get(&p, "topic_id");
 

@@ -17,7 +17,7 @@
  *         weir-from-kafka       empty; Kafka has used the directory at some time. So indexes may be
  *                               coarse (segment.h), and partition.metadata is synced at once (log.c)
  *         <topic>-<n>/          a partition
- *         …-delete/             a partition that is being deleted
+ *         …-delete/             a partition that is being deleted, or is kept for an undeletion (kept.h)
  *         …-stray/              a partition that the metadata doesn't place on this node (stray.h)
  *         …-future/             a partition that Kafka was moving here from another log directory
  *
@@ -122,5 +122,7 @@ enum err log_dir_mark_stray(struct io *io, const char *dir, const char *name);
  * name such as "t-0". `name` is either the same, or that of the partition's …-future directory. */
 enum err log_dir_mark_deleted_unsynced(struct io *io, const char *dir, const char *name,
                                        const char *partition);
+#define PARTITION_METADATA_FILE   "partition.metadata"
+#define PARTITION_METADATA_FORMAT "version: 0\ntopic_id: %s"
 /* Reads the topic id from dir/name/partition.metadata. */
 enum err log_dir_topic_id(struct io *io, const char *dir, const char *name, struct uuid *out);

@@ -170,9 +170,13 @@ static const struct producer_past *find_duplicate_batch(const struct producer *r
 
     if (r->epoch != b->epoch)
         return NULL;
-    for (int i = 0; i < r->n; i++)
-        if (r->past[i].last_sequence == last_sequence && r->past[i].offset_delta == delta)
-            return &r->past[i];
+    for (int i = 0; i < r->n; i++) {
+        const struct producer_past *past = &r->past[i];
+        const bool is_same_batch = past->last_sequence == last_sequence && past->offset_delta == delta;
+
+        if (is_same_batch && past->last_offset >= b->sequences_from)
+            return past;
+    }
     return NULL;
 }
 
@@ -239,7 +243,11 @@ enum err producers_check(const struct producers *p, const struct producer_batch 
         return E_INVALID_PRODUCER_EPOCH;
     if (b->control)
         return b->coordinator_epoch < r->coordinator_epoch ? E_TRANSACTION_COORDINATOR_FENCED : E_OK;
-    if (origin == FROM_CLIENT)
+    const bool is_sequence_forgotten = r->n > 0 && producer_last_offset(r) < b->sequences_from;
+
+    if (is_sequence_forgotten)
+        err = check_unknown_producer(b, origin);
+    else if (origin == FROM_CLIENT)
         err = check_sequence(r, b);
     if (!err && r->txn_first >= 0 && !b->transactional)
         err = E_INVALID_TXN_STATE;

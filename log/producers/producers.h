@@ -15,6 +15,8 @@
  *    would end.
  *  - In older versions a marker has the epoch of its transaction, or a greater one.
  *
+ * One rule is weir's own: an undeleted topic forgets its producers' sequences (proto/undelete_codes.h).
+ *
  * Loop:   the log's own.
  * Memory: 152 bytes and about 10 of index for each producer seen within producer.id.expiration.ms. Clients
  *         can invent ids, so a table of PRODUCERS_MAX or more evicts its older half instead of growing. No
@@ -47,6 +49,9 @@ struct producer_batch {
     /* The version of the transaction protocol (KIP-890), as in struct log_append; only for
      * producers_check(). */
     int8_t transaction_version;
+    /* The producer's batches before this offset are from before an undeletion, and don't count for its
+     * sequence numbers; only for producers_check(). */
+    int64_t sequences_from;
 };
 
 /* One of a producer's last five batches, which is remembered in order to recognize a retry. */

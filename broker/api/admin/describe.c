@@ -4,6 +4,7 @@
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
 #include "broker/data/replica/partitions.h"
+#include "broker/data/storage/kept_logs.h"
 #include "broker/data/storage/store.h"
 #include "metadata/features.h"
 #include "metadata/topic_name.h"
@@ -240,7 +241,7 @@ static void add_space(const struct serving_loop *owner, struct log_dirs_call *c)
         int64_t bytes_free, bytes;
         enum err err = store_dir_is_offline(owner->store, i)
                            ? E_KAFKA_STORAGE_ERROR
-                           : path_space(owner->node->io, dirs.v[i], &bytes_free, &bytes);
+                           : usable_space(owner->node, dirs.v[i], &bytes_free, &bytes);
         out->error_code = err_wire(err);
         if (err)
             continue;

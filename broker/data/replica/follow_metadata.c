@@ -3,6 +3,7 @@
 #include "broker/data/replica/partitions_internal.h"
 #include "config/settings.h"
 #include "log/manifest.h"
+#include "metadata/kinds/deleted_topics.h"
 
 static struct partition *find_loaded_partition(struct partitions *ps, const struct image_topic *topic,
                                                int32_t index)
@@ -196,11 +197,35 @@ static void remove_replica(struct partitions *ps, const struct image_topic *topi
         store_set_aside(ps->store, topic, index, (struct stray_note){STRAY_MOVED, hw});
 }
 
+/* Unloads this loop's replica of a deleted topic, and keeps its log for an undeletion. `ip` is the partition's
+ * last state. */
+static void keep_replica(struct partitions *ps, const struct image_topic *topic,
+                         const struct image_partition *ip)
+{
+    struct partition *p = find_loaded_partition(ps, topic, partition_index(ip));
+    const bool is_in_sync = ip->n_replicas == 1 || (p && p->was_in_sync);
+
+    if (p)
+        partition_unload(ps, p, E_UNKNOWN_TOPIC_OR_PARTITION);
+    store_keep(ps->store, topic, partition_index(ip), is_in_sync);
+}
+
 static void delete_if_gone(void *arg, const struct image_topic *topic, const struct image_partition *before,
                            const struct image_partition *after)
 {
-    if (!after)
-        remove_replica(arg, topic, partition_index(before), E_UNKNOWN_TOPIC_OR_PARTITION, true);
+    struct partitions *ps = arg;
+
+    if (after)
+        return;
+    const struct node *node = ps->owner->node;
+    const bool is_own = ids_has(partition_replicas(before), node->id) &&
+                        partition_loop(node, topic->name, partition_index(before)) == ps->owner;
+    const bool may_be_undeleted = image_deleted_topic(ps->owner->image, topic->id) != NULL;
+
+    if (is_own && may_be_undeleted && !ps->follow_metadata.maybe_from_backup)
+        keep_replica(ps, topic, before);
+    /* After keep_replica(), this only has the topic's set-aside files removed. */
+    remove_replica(ps, topic, partition_index(before), E_UNKNOWN_TOPIC_OR_PARTITION, true);
 }
 
 /* Returns true if the directory of a replica that was reassigned to another broker may be deleted at once. In

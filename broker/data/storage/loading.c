@@ -13,6 +13,8 @@
  *    directory's group commit (flush.c), and then runs again. So many logs share their waits for the disk. */
 #include "broker/data/storage/store_internal.h"
 #include "config/topic_config.h"
+#include "metadata/election/witnesses.h"
+#include "metadata/kinds/deleted_topics.h"
 
 /* A job that loads a log, or prepares it for appends, or both. */
 struct load {
@@ -124,6 +126,20 @@ static void hand_to_replica(struct store *st, struct open_log *o)
         retention_check(st->retention, o);
 }
 
+/* Returns the id under which this broker has kept the partition's log, if the topic is being undeleted and the
+ * controller has chosen that log (metadata/decide/undelete.c). Otherwise returns zero. */
+static struct uuid id_of_kept_log(const struct store *st, const struct image_topic *topic, int32_t index)
+{
+    const struct image_partition *ip = topic ? image_partition(topic, index) : NULL;
+    struct meta_record partition;
+    struct uuid deleted_id;
+
+    if (!ip || !topic_is_being_undeleted(st->owner->image, topic, &deleted_id))
+        return (struct uuid){0};
+    partition_record(topic, ip, &partition);
+    return is_witness_of(&partition.partition, st->owner->node->id) ? deleted_id : (struct uuid){0};
+}
+
 /* Opens the log at once if the partition can have no files yet. Returns false if the pool has to load the
  * partition. Returns true if nothing is left to do: the log is open or offline, or the broker stops. */
 static bool load_at_once(struct store *st, struct stored_partition *s, const struct image_topic *topic)
@@ -131,6 +147,8 @@ static bool load_at_once(struct store *st, struct stored_partition *s, const str
     if (s->open || st->stopping || store_is_offline(st, s))
         return true;
     if (!s->fresh || s->opening || store_may_have_directory(st, s->name))
+        return false;
+    if (!uuid_is_zero(id_of_kept_log(st, topic, s->index)))
         return false;
     hand_to_replica(st, open_log_new(st, s, topic));
     return true;
@@ -163,6 +181,9 @@ struct log_start store_log_start(const struct store *st, const struct open_log *
     const struct image_partition *ip = topic ? image_partition(topic, s->index) : NULL;
     struct log_start from = {.start = -1, .needs_id = true, .past = st->dirs[s->dir].past};
 
+    from.is_replicated = ip && ip->n_replicas > 1;
+    if (s->fresh && !s->open)
+        from.deleted_id = id_of_kept_log(st, topic, s->index);
     if (s->fresh || s->open) {
         from.past.clean = false; /* a removal that failed may have left a directory, which wasn't closed */
         return from;
@@ -170,7 +191,6 @@ struct log_start store_log_start(const struct store *st, const struct open_log *
     from.recovery_point = s->recovery_point;
     from.start = s->start;
     from.hw = s->hw;
-    from.is_replicated = ip && ip->n_replicas > 1;
     from.tip = s->tip;
     /* The directory must prove its topic id only in one case. A power cut may undo the rename that has
      * deleted a topic of this name, and lose a partition.metadata that was never synced. A log's first sync

@@ -4,9 +4,11 @@
 #include "base/whole_file.h"
 #include "broker/data/storage/store_internal.h"
 #include "broker/node/reports.h"
+#include "log/dir/kept.h"
 #include "log/dir/old_format.h"
 #include "log/dir/removals.h"
 #include "log/dir/reserve.h"
+#include "metadata/kinds/deleted_topics.h"
 #include "metadata/topic_name.h"
 #include <stdio.h>
 
@@ -393,14 +395,30 @@ struct deletion {
 
 /* Returns true if the partition's directory `name` certainly belongs to a deleted topic. The deletion may
  * have been aborted since, so the image must lack the topic too. */
-static bool belongs_to_deleted_topic(const struct deletion *d, const char *name, struct slice topic)
+static bool belongs_to_deleted_topic(const struct deletion *d, const char *name, struct slice topic,
+                                     struct uuid *id)
 {
     const struct deleted_topics *deleted = d->all->deleted;
-    struct uuid id;
 
-    if (!map_get(&deleted->names, topic) || log_dir_topic_id(d->all->io, d->path, name, &id))
+    if (!map_get(&deleted->names, topic) || log_dir_topic_id(d->all->io, d->path, name, id))
         return false;
-    return map_get(&deleted->ids, slice_of(&id, sizeof(id))) && !image_topic_by_id(d->image, id);
+    return map_get(&deleted->ids, slice_of(id, sizeof(*id))) && !image_topic_by_id(d->image, *id);
+}
+
+/* Makes the replica's directory `name` a kept log. The replica may have missed records while the broker was
+ * down, so it doesn't count as in sync. */
+static enum err keep_unsynced(const struct deletion *d, const char *name, struct uuid topic_id)
+{
+    struct io *io = d->all->io;
+    char *kept = kept_name_new(io, name, topic_id, -1);
+    char *from = path_join(d->all->heap, d->path, name);
+    char *to = path_join(d->all->heap, d->path, kept);
+    const enum err err = path_move(io, from, to);
+
+    heap_free(io_heap(io), kept);
+    heap_free(d->all->heap, from);
+    heap_free(d->all->heap, to);
+    return err;
 }
 
 /* Renames a replica's or a copy's directory to -delete if its topic was deleted. A directory that was set
@@ -411,12 +429,17 @@ static void mark_if_deleted(void *arg, const char *name, enum log_dir_kind kind,
     struct deletion *d = arg;
     const bool is_in_use = kind == LOG_DIR_LIVE || kind == LOG_DIR_FUTURE;
     char partition[PARTITION_NAME_SIZE];
+    struct uuid id;
 
-    if (!is_in_use || !belongs_to_deleted_topic(d, name, topic))
+    if (!is_in_use || !belongs_to_deleted_topic(d, name, topic, &id))
         return;
-    partition_dir_name(topic, index, partition);
-    const enum err err = log_dir_mark_deleted_unsynced(d->all->io, d->path, name, partition);
+    const bool is_kept =
+        kind == LOG_DIR_LIVE && image_deleted_topic(d->image, id) && !keep_unsynced(d, name, id);
+    enum err err = E_OK;
 
+    partition_dir_name(topic, index, partition);
+    if (!is_kept)
+        err = log_dir_mark_deleted_unsynced(d->all->io, d->path, name, partition);
     if (err)
         TRACE(d->all->io, leftover_not_removed, d->path, name, err_text(err));
     else if (d->n++ == 0)
@@ -524,7 +547,7 @@ static void on_dir_found(void *arg, const char *name, enum log_dir_kind kind, st
     struct store *st = store_for_partition(s, topic, index);
     int64_t rows[ROWS_KINDS];
 
-    if (kind == LOG_DIR_DELETE)
+    if (kind == LOG_DIR_DELETE && !kept_name_parse(name, &(struct kept_name){0})) /* see kept_logs.h */
         log_removals_add_found(st->env, st->dirs[s->dir].log_dir, name);
     if (s->log_dirs->n == 1) /* with several log directories, the copies have a listing of their own */
         on_copy_found(s, name, kind, topic, index);

@@ -10,6 +10,7 @@ struct log_storage {
     struct epoch_writer *epoch_writer;
     struct dir_watch *watch;
     struct set_aside_files *set_aside;
+    struct kept_logs *kept;
     int64_t previous_epoch; /* see log_storage_previous_epoch() */
     bool registered;
     /* The rest is for the recovery after a power cut. */
@@ -66,6 +67,7 @@ enum err log_storage_new(struct node *node, struct loop *control, struct log_dir
     s->backlogs = shared_backlogs_new(node->heap, dirs->n);
     s->watch = dir_watch_new(node, control, dirs, s->queues, epoch_writer);
     s->set_aside = set_aside_files_new(node, dirs, s->queues);
+    s->kept = kept_logs_new(node, dirs, s->queues);
     s->previous_epoch = log_dirs_kept_epoch(dirs, image_broker(image, node->id));
     s->awaited = 1; /* the registration */
     *out = s;
@@ -78,6 +80,7 @@ void log_storage_add_loop(struct log_storage *s, struct serving_loop *owner)
     owner->store->watch = s->watch;
     owner->store->epoch_writer = s->epoch_writer;
     owner->store->set_aside = s->set_aside;
+    owner->store->kept = s->kept;
     owner->store->write_back = write_back_new(owner->store, s->backlogs);
     s->awaited++;
 }
@@ -111,6 +114,7 @@ void log_storage_start_on_loop(struct serving_loop *owner)
     found_copies_resume(st->found_copies);
     if (owner->index == 0) {
         set_aside_files_start(s->set_aside);
+        kept_logs_start(s->kept);
         epoch_writer_start(s->epoch_writer);
     }
     if (log_dirs_must_recover(s->dirs))
@@ -201,6 +205,7 @@ void log_storage_stop(struct serving_loop *owner, struct msg *call)
         checkpointer_stop(st->storage->checkpointer, call_group_add(g, NULL));
         epoch_writer_stop(st->epoch_writer, call_group_add(g, NULL));
         set_aside_files_stop(st->set_aside, call_group_add(g, NULL));
+        kept_logs_stop(st->kept, call_group_add(g, NULL));
     }
     flusher_stop(st->flusher, call_group_add(g, NULL));
     write_back_stop(st->write_back, call_group_add(g, NULL));
@@ -248,6 +253,7 @@ void log_storage_drop(struct log_storage *s)
     epoch_writer_drop(s->epoch_writer);
     dir_watch_drop(s->watch);
     set_aside_files_drop(s->set_aside);
+    kept_logs_drop(s->kept);
     heap_free(s->node->heap, s->backlogs);
     heap_free(s->node->heap, s->queues);
     heap_free(s->node->heap, s);

@@ -190,10 +190,27 @@ void store_report_dir(struct store *st, const struct image_topic *topic, const s
  * directory, and removes the directory later. A new partition of the same name may be used at once: its load
  * waits until the rename is durable. */
 void store_delete(struct store *st, const struct image_topic *topic, int32_t index);
+/* Like store_delete(), but keeps the log for an undeletion of its topic (kept_logs.h). `is_in_sync` says that
+ * the log is known to have every committed record. */
+void store_keep(struct store *st, const struct image_topic *topic, int32_t index, bool is_in_sync);
 /* Like store_delete(), but keeps the partition's files: the directory is renamed to -stray, and `note` is
  * stored with it. If the checkpoint has a higher high watermark than `note`, the checkpoint's is stored. */
 void store_set_aside(struct store *st, const struct image_topic *topic, int32_t index,
                      struct stray_note note);
+
+/* ---- the kept logs of deleted topics (kept_logs.h); on the first serving loop ---- */
+
+struct kept_summary {
+    struct partition_id id; /* with the id that the topic had before its deletion */
+    struct uuid dir_id;
+    int64_t in_sync_end; /* see log/dir/kept.h */
+    int64_t bytes;
+};
+typedef void (*kept_log_fn)(void *arg, const struct kept_summary *log);
+/* Lists the log directories again, and completes `call` when that is done. */
+void store_refresh_kept_logs(struct store *st, struct msg *call);
+/* Calls `visit` for each kept log that the last listing has found. */
+void store_visit_kept_logs(const struct store *st, kept_log_fn visit, void *arg);
 
 /* ---- stray directories; on the first serving loop. `dir` is an index in log.dirs ---- */
 

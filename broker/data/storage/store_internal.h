@@ -11,6 +11,7 @@
 #include "broker/data/storage/directory_moves.h"
 #include "broker/data/storage/epoch_writer.h"
 #include "broker/data/storage/flush.h"
+#include "broker/data/storage/kept_logs.h"
 #include "broker/data/storage/maintenance.h"
 #include "broker/data/storage/move_requests.h"
 #include "broker/data/storage/retention.h"
@@ -131,12 +132,13 @@ struct named_dir {
 
 struct store {
     struct log_storage *storage;
-    /* `watch`, `checkpointer`, `epoch_writer` and `set_aside` are shared by the whole node; log_storage.c
-     * sets these fields. */
+    /* `watch`, `checkpointer`, `epoch_writer`, `set_aside` and `kept` are shared by the whole node;
+     * log_storage.c sets these fields. */
     struct dir_watch *watch;
     struct checkpointer *checkpointer;
     struct epoch_writer *epoch_writer;
     struct set_aside_files *set_aside;
+    struct kept_logs *kept;
     struct serving_loop *owner;
     struct io *io;
     struct heap *heap;

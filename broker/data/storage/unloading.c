@@ -8,7 +8,9 @@
  *    directory, and a power cut never brings the old directory back in place of the new one.
  * 3. A directory that outlives its partition, because of an error or a crash, is recognized by its topic id
  *    (loading.c). */
+#include "base/whole_file.h"
 #include "broker/data/storage/store_internal.h"
+#include "log/dir/kept.h"
 #include "log/dir/removals.h"
 
 enum {
@@ -22,7 +24,7 @@ enum {
     FILES_PER_CLOSING = 16,
 };
 
-enum ending { DELETE, SET_ASIDE, CLOSE };
+enum ending { DELETE, KEEP, SET_ASIDE, CLOSE };
 
 /* One log on its way out of the store. */
 struct unload {
@@ -30,8 +32,10 @@ struct unload {
     struct store *store;
     struct open_log *open;
     enum ending ending;
-    struct stray_note note;     /* for SET_ASIDE */
-    bool was_open;              /* a replica has used the log; if such a log isn't loaded, it has no files */
+    struct stray_note note; /* for SET_ASIDE */
+    bool is_in_sync;        /* for KEEP: the log has every committed record */
+    /* A replica has used the log, or the partition is new. If such a log isn't loaded, it has no files. */
+    bool was_open;
     struct open_log *successor; /* a new log of the same name, which waits for this removal; may be NULL */
     struct log_reservation reservation;
     struct msg reserved;
@@ -82,20 +86,22 @@ void store_delete_renamed(struct store *st, int dir, const char *name)
 
 /* ---- 1. a log is to go ---- */
 
-/* Takes the partition out of the store at once (rule 1), and has its directory deleted or set aside. */
-static void remove_partition(struct store *st, const struct image_topic *topic, int32_t index,
-                             enum ending ending, struct stray_note note)
+/* Takes the partition out of the store at once (rule 1), and has its directory deleted, kept or set aside.
+ * Returns NULL if there is nothing to do on the disk. */
+static struct unload *remove_partition(struct store *st, const struct image_topic *topic, int32_t index,
+                                       enum ending ending)
 {
     struct stored_partition *s = store_find(st, topic->name, index);
 
     if (!s || st->closed) /* after store_close(), the next start sees to the directory */
-        return;
+        return NULL;
     struct open_log *o = stored_log(s);
+    const bool has_no_files = !o && s->fresh;
 
-    if (!o && s->fresh) { /* the partition has no files */
+    if (has_no_files && ending != KEEP) {
         store_forget(st, s);
         heap_free(st->heap, s);
-        return;
+        return NULL;
     }
     if (!o) /* only a log can be reserved and lent to the pool, but it needn't be loaded */
         o = open_log_new(st, s, topic);
@@ -105,23 +111,39 @@ static void remove_partition(struct store *st, const struct image_topic *topic, 
     write_back_forget(o);
     struct unload *u = unload(st, o, ending);
 
-    u->note = (struct stray_note){note.cause, max(note.hw, s->hw)};
+    u->was_open |= has_no_files;
     map_put(&st->removals, s->name, u);
     o->user = NULL;
     store_forget(st, s);
+    return u;
 }
 
 void store_delete(struct store *st, const struct image_topic *topic, int32_t index)
 {
-    remove_partition(st, topic, index, DELETE, (struct stray_note){0});
+    (void)remove_partition(st, topic, index, DELETE);
     /* If the whole topic is gone, its set-aside files go too. One partition is enough to ask for that. */
     if (!st->stopping && index == 0 && !image_topic_by_id(st->owner->image, topic->id))
         set_aside_files_note_deleted_topic(st->set_aside);
 }
 
+void store_keep(struct store *st, const struct image_topic *topic, int32_t index, bool is_in_sync)
+{
+    if (!st->closed) /* a partition that was never used is kept too, so it needs a directory */
+        (void)store_place(st, topic, index);
+    struct unload *u = remove_partition(st, topic, index, KEEP);
+
+    if (u) {
+        u->is_in_sync = is_in_sync;
+        kept_logs_expect(st->kept, st->owner->image->offset);
+    }
+}
+
 void store_set_aside(struct store *st, const struct image_topic *topic, int32_t index, struct stray_note note)
 {
-    remove_partition(st, topic, index, SET_ASIDE, note);
+    struct unload *u = remove_partition(st, topic, index, SET_ASIDE);
+
+    if (u)
+        u->note = (struct stray_note){note.cause, max(note.hw, u->open->stored->hw)};
 }
 
 /* Returns how many logs of one directory all loops together may close at a time, within the process's file
@@ -186,6 +208,18 @@ static void take_for_closing(struct store *st, struct unload *u)
     o->user = NULL;
 }
 
+/* Lets a new log of the same name begin, now that the removed log has no directory of that name. */
+static void release_name(struct store *st, struct unload *u)
+{
+    const struct slice name = u->open->stored->name;
+
+    if (map_get(&st->removals, name) == u)
+        map_remove(&st->removals, name);
+    if (u->successor)
+        store_job_end(u->successor);
+    u->successor = NULL;
+}
+
 /* Queues the log for a job, now that nothing else uses it. A log that has nothing to do on the disk ends at
  * once. */
 static void on_log_reserved(struct msg *call)
@@ -206,8 +240,11 @@ static void on_log_reserved(struct msg *call)
     const bool may_have_files_to_remove = !u->was_open && u->ending != CLOSE;
 
     if (!log_is_loaded(u->open->log) && !may_have_files_to_remove) {
-        end_unload(u);
-        return;
+        if (u->ending != KEEP) {
+            end_unload(u);
+            return;
+        }
+        release_name(u->store, u); /* the job only makes an empty kept log */
     }
     list_add(&dir->unloading, &u->link);
     schedule_jobs(dir);
@@ -261,15 +298,51 @@ static void start_jobs(struct msg *msg)
 
 /* ---- 3. the job, in the pool ---- */
 
-static enum err delete_log(struct io *io, const struct stored_partition *s, struct log *log)
+/* Logs the result `err` of a deletion, and returns it. */
+static enum err trace_deletion(struct io *io, const struct stored_partition *s, enum err err)
 {
-    enum err err = log_delete_unsynced(log, io_wall_ms(io));
-
     if (!err)
         TRACE(io, partition_deleted, stored_name(s));
     else if (err != E_MALFORMED) /* E_MALFORMED: the directory is another topic's, and stays */
         TRACE(io, partition_not_deleted, (int)s->name.len, stored_name(s), err_text(err));
     return err;
+}
+
+/* Returns the offset up to which the log has every committed record, or -1 if that isn't known. */
+static int64_t in_sync_end(const struct unload *u)
+{
+    if (!u->is_in_sync)
+        return -1;
+    if (!log_is_loaded(u->lent))
+        return u->open->stored->tip.active.row.end;
+    const bool is_flawless = log_is_verified(u->lent) && log_damage(u->lent)->n == 0;
+
+    return is_flawless ? log_end(u->lent) : -1;
+}
+
+/* Renames the log's directory to that of a kept log, or makes an empty one for a log that never had files. */
+static enum err keep_log(struct io *io, const struct unload *u)
+{
+    const struct stored_partition *s = u->open->stored;
+    const char *dir = log_directory(u->lent)->path;
+    const bool is_new = s->fresh || u->was_open;
+    const bool is_empty = is_new && log_end(u->lent) == 0;
+    char *name = kept_name_new(io, stored_name(s), u->open->topic_id, in_sync_end(u));
+    bool is_kept = false;
+    enum err err = E_OK;
+
+    if (log_is_loaded(u->lent) || !u->was_open)
+        err = log_keep_unsynced(u->lent, name, io_wall_ms(io), &is_kept);
+    else /* a new log may already have the name */
+        log_abandon(u->lent);
+    if (!err && !is_kept && is_empty) {
+        char *path = path_join(io_heap(io), dir, name);
+
+        (void)dir_make(io, path); /* without it, an undeletion can't be sure of this replica */
+        heap_free(io_heap(io), path);
+    }
+    heap_free(io_heap(io), name);
+    return trace_deletion(io, s, err);
 }
 
 /* Renames the log's directory to -stray. The job's log_deletions_sync() makes the rename durable. */
@@ -307,7 +380,10 @@ static enum err unload_logs(struct write_job *write)
         if (u->ending == CLOSE)
             closing[n++] = u->lent;
         else if (u->ending == DELETE)
-            u->err = delete_log(job->io, u->open->stored, u->lent);
+            u->err =
+                trace_deletion(job->io, u->open->stored, log_delete_unsynced(u->lent, io_wall_ms(job->io)));
+        else if (u->ending == KEEP)
+            u->err = keep_log(job->io, u);
         else
             u->err = set_log_aside(job->io, u->open->stored, u->lent, u->note);
     }
@@ -358,7 +434,7 @@ static void record_closed(struct store *st, const struct unload *u)
 
 /* Frees the removed partition, and lets a new log of the same name begin. A directory that couldn't be
  * removed is remembered, so that such a log looks at the disk first (rule 3). */
-static void record_removed(struct store *st, const struct unload *u)
+static void record_removed(struct store *st, struct unload *u)
 {
     struct stored_partition *s = u->open->stored;
 
@@ -366,10 +442,9 @@ static void record_removed(struct store *st, const struct unload *u)
         store_add_unclaimed(st, s->dir, s->name);
     else if (u->ending == SET_ASIDE && !st->stopping)
         set_aside_files_note_added(st->set_aside, st->dirs[s->dir].log_dir->path);
-    if (map_get(&st->removals, s->name) == u)
-        map_remove(&st->removals, s->name);
-    if (u->successor)
-        store_job_end(u->successor);
+    else if (u->ending == KEEP && !st->stopping)
+        kept_logs_note_added(st->kept, s->dir);
+    release_name(st, u);
     heap_free(st->heap, s);
 }
 

@@ -441,6 +441,8 @@ static const struct refused REFUSED[] = {
     {API_RemoveOwned, -1, NULL, CLUSTER_REFUSED},
     {API_RestoreMetadata, -1, NULL, CLUSTER_REFUSED},
     {API_RestoreRecords, -1, NULL, CLUSTER_REFUSED},
+    {API_UndeleteTopic, -1, NULL, CLUSTER_REFUSED},
+    {API_KeptLogs, -1, NULL, CLUSTER_REFUSED},
     {API_NodeLoad, -1, NULL, "\"errorCode\":31"},
     {API_NodeEvents, -1, NULL, "\"errorCode\":31"},
     {API_RecordAges, -1, NULL, "\"errorCode\":31"},

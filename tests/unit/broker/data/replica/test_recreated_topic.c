@@ -83,8 +83,8 @@ TEST(recreate, a_stalled_disk_loses_no_new_records)
 /* Deleting a topic syncs the log directory once, not once per partition, which would block the disk thread for seconds. */
 TEST(recreate, partitions_of_a_deleted_topic_share_one_sync)
 {
-    static const char *const sets[] = {"num.serving.threads=1"};
-    struct node_world *w = node_world_new(1, 1, sets, 1);
+    static const char *const sets[] = {"num.serving.threads=1", "deleted.topic.retention.ms=0"};
+    struct node_world *w = node_world_new(1, 1, sets, 2);
     int64_t calls;
 
     CHECK_EQ(node_topic(w, "t", MANY, NULL, 0), 0);

@@ -8,7 +8,8 @@ enum {
     TRAILING = 5000 /* entries that a leader keeps before its snapshot */
 };
 
-static const char *const sets[] = {"metadata.log.max.record.bytes.between.snapshots=4096"};
+static const char *const sets[] = {"metadata.log.max.record.bytes.between.snapshots=4096",
+                                   "deleted.topic.retention.ms=0"};
 
 static void start_node(struct three_nodes *w, int i)
 {
@@ -67,12 +68,12 @@ static const struct {
 } histories[] = {
     {"deleted", false, false}, {"moved away, then deleted", true, false}, {"created again", false, true}};
 
-/* A node deletes the directory of a topic that was deleted while it was down. */
+/* A node deletes the directory of a topic that was deleted while it was down, unless the topic can still be undeleted. */
 TEST_EACH(deleted_topics, directory_is_deleted_at_the_start, histories)
 {
     struct three_nodes w;
 
-    three_nodes_init(&w, 1);
+    three_nodes_init_with(&w, 1, sets, 2);
     create_topic_and_kill(&w);
     if (row->moved) {
         CHECK_EQ(three_nodes_reassign(&w, 0, (struct ids){(const int32_t[]){1, 2}, 2}), 0);
@@ -82,6 +83,20 @@ TEST_EACH(deleted_topics, directory_is_deleted_at_the_start, histories)
     if (row->created_again)
         three_nodes_topic(&w, 1, 3, "min.insync.replicas", "1");
     CHECK_EQ(segments_after_start(&w), 0);
+    three_nodes_drop(&w);
+}
+
+/* The directory of a topic that was deleted while the node was down is kept, until the topic expires. */
+TEST(deleted_topics, directory_is_kept_until_the_topic_expires)
+{
+    struct three_nodes w;
+
+    three_nodes_init_with(&w, 1, (const char *const[]){"deleted.topic.retention.ms=60000"}, 1);
+    create_topic_and_kill(&w);
+    delete_topic(&w);
+    CHECK_EQ(segments_after_start(&w), 1);
+    three_nodes_run(&w, 70000);
+    CHECK_EQ(count_segments(&w), 0);
     three_nodes_drop(&w);
 }
 
@@ -129,7 +144,7 @@ TEST_LONG(deleted_topics, directory_is_deleted_after_a_snapshot)
 {
     struct three_nodes w;
 
-    three_nodes_init_with(&w, 4, sets, 1);
+    three_nodes_init_with(&w, 4, sets, 2);
     create_topic_and_kill(&w);
     delete_topic_and_pass_the_log(&w);
     CHECK_EQ(segments_after_start(&w), 0);
@@ -180,7 +195,7 @@ enum { BACKUPS = 6 /* the first of two machines that only keep copies of disks *
 
 static void start_and_back_up(struct three_nodes *w)
 {
-    three_nodes_init_with(w, 4, sets, 1);
+    three_nodes_init_with(w, 4, sets, 2);
     three_nodes_run(w, 2000);
     for (int i = 0; i < DOWN; i++) {
         sim_node(w->sim, BACKUPS + i);
@@ -259,7 +274,7 @@ TEST_LONG(deleted_topics, running_node_deletes_what_a_snapshot_of_its_leader_lac
 {
     struct three_nodes w;
 
-    three_nodes_init_with(&w, 4, sets, 1);
+    three_nodes_init_with(&w, 4, sets, 2);
     create_topic_and_cut_off(&w);
     delete_topic_and_pass_the_log(&w);
     CHECK_EQ(segments_after_snapshot(&w), 0);

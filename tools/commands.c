@@ -38,6 +38,13 @@ static const struct command *find_command_by_script(const char *word)
     return NULL;
 }
 
+/* Returns true if the command takes its action and its topic or group as plain words. A subcommand, such as
+ * `weir topics undelete`, has flags of its own. */
+static bool has_short_forms(const struct tool *t, const struct command *c)
+{
+    return !t->as_script && !c->second && short_form_exists(c->name);
+}
+
 /* Finds the command that the first one or two words name. `second` may be any word, or "". The last match
  * wins, because commands.def lists a command of two words, such as `cluster resize`, after the command of its
  * first word. */
@@ -132,7 +139,7 @@ static void print_command_help(struct tool *t, const struct command *c)
     if (c->script)
         bytes_printf(&t->out, " (like %s)", c->script);
     bytes_printf(&t->out, "\n\n");
-    if (!t->as_script && short_form_exists(c->name)) {
+    if (has_short_forms(t, c)) {
         bytes_printf(&t->out, "Short forms, and what they stand for\n");
         short_form_build_help_table(c->name, &table, &t->arena);
         table_print(&table, screen_width(t), &t->out);
@@ -250,7 +257,7 @@ static bool parse_arguments(struct tool *t, const struct command *c)
     bool parsed;
 
     bytes_init(&why, t->heap);
-    if (!t->as_script && short_form_exists(c->name))
+    if (has_short_forms(t, c))
         parsed = short_form_parse(&t->flags, c->name, c->flags, t->argc, t->argv, &t->arena, &why);
     else
         parsed = flags_parse(&t->flags, c->flags, t->argc, t->argv, c->words, &t->arena, &why);

@@ -1,0 +1,260 @@
+"""`weir topics undelete`, `deleted` and `purge`, against real nodes."""
+import os
+import shutil
+
+import pytest
+from confluent_kafka import TopicPartition
+
+from harness import clients
+from harness.cluster import Cluster
+from harness.disks import Tmpfs
+from harness.node import Node
+from harness.wait import LIMIT, until
+from tools.support import write_json
+
+pytestmark = pytest.mark.asan
+
+PARTITIONS = 3
+
+
+def write(brokers, topic, count, partitions=range(PARTITIONS), producer=None, size=0):
+    """Returns (partition, offset) -> value of the records, which are all acknowledged."""
+    producer, stored = clients.producer(brokers, {"acks": "all"}) if producer is None else producer, {}
+
+    def delivered(error, message):
+        assert not error
+        stored[message.partition(), message.offset()] = message.value()
+
+    for partition in partitions:
+        for _ in range(count):
+            producer.produce(topic, os.urandom(8 + size), partition=partition, on_delivery=delivered)
+    assert producer.flush(LIMIT) == 0
+    return stored
+
+
+def read(brokers, topic):
+    """Returns (partition, offset) -> value of the topic's committed records."""
+    consumer, stored = clients.consumer(brokers, {"auto.offset.reset": "earliest"}), {}
+    unread = set(clients.partitions(brokers, topic))
+    consumer.assign([TopicPartition(topic, p, -2) for p in unread])
+
+    def has_read_all():
+        for message in consumer.consume(10000, 0.1):
+            if message.error():
+                unread.discard(message.partition())
+            else:
+                stored[message.partition(), message.offset()] = message.value()
+        return not unread
+
+    until(f"{topic} is read", has_read_all)
+    consumer.close()
+    return stored
+
+
+def kept_logs(node):
+    return list(node.data.glob("*.de1e*-delete"))
+
+
+def delete(brokers, topic):
+    brokers.weir("topics delete", topic)
+
+
+@pytest.fixture
+def orders(tmp_path):
+    """A cluster of three, whose topic `orders` has the records `stored`."""
+    cluster = Cluster(tmp_path).start()
+    clients.create_topic(cluster, "orders", PARTITIONS, 3, config={"min.insync.replicas": "2"})
+    cluster.stored = write(cluster, "orders", 100)
+    return cluster
+
+
+@pytest.mark.basic
+def test_a_topic_comes_back_with_its_records_and_settings(node):
+    """The records have their old offsets, and new records follow them. A partition that never had a record is no obstacle."""
+    clients.create_topic(node, "orders", PARTITIONS, config={"retention.ms": "123456789", "segment.bytes": "1048576"})
+    stored = write(node, "orders", 3000, partitions=[0, 2], size=1000)
+    delete(node, "orders")
+    assert "orders" not in clients.topics(node)
+    assert [(t["topic"], t["kept_partitions"]) for t in node.json("topics list-deleted")] == [("orders", PARTITIONS)]
+
+    assert "Topic orders is back" in node.weir("topics undelete", "orders").stdout
+    stored |= write(node, "orders", 1)
+    assert read(node, "orders") == stored
+    assert (0, 3000) in stored
+    assert "retention.ms=123456789" in node.weir("topics describe", "orders").stdout
+    assert node.json("topics list-deleted") == []
+
+
+@pytest.mark.parametrize("how", ["stop", "kill"])
+def test_a_topic_comes_back_after_all_nodes_have_restarted(orders, how):
+    """Neither the metadata nor the files of a deleted topic depend on a running process."""
+    delete(orders, "orders")
+    getattr(orders, how)()
+    orders.start()
+    orders.weir("topics undelete", "orders")
+    assert read(orders, "orders") == orders.stored
+
+
+@pytest.mark.parametrize("down_at_the_deletion", [True, False])
+def test_a_topic_comes_back_while_a_broker_is_down(orders, down_at_the_deletion):
+    """The broker copies the records when it returns, and removes its old files."""
+    if not down_at_the_deletion:
+        delete(orders, "orders")
+    orders.node(3).kill()
+    if down_at_the_deletion:
+        orders.stored |= write(orders, "orders", 10)
+        delete(orders, "orders")
+    orders.weir("topics undelete", "orders")
+    assert read(orders, "orders") == orders.stored
+
+    orders.node(3).start()
+    clients.wait_in_sync(orders, "orders")
+    until("the old files are gone", lambda: not kept_logs(orders.node(3)))
+
+
+def test_a_name_that_is_taken_needs_a_choice(orders):
+    """--replace exchanges the two topics, and --as brings the newer one back beside the older."""
+    delete(orders, "orders")
+    clients.create_topic(orders, "orders", 1, 3)
+    newer = write(orders, "orders", 5, partitions=[0])
+    assert "--replace" in orders.weir("topics undelete", "orders", code=1).stderr
+
+    orders.weir("topics undelete", "orders", "--replace")
+    orders.weir("topics undelete", "orders", "--as", "orders-newer")
+    assert read(orders, "orders") == orders.stored
+    assert read(orders, "orders-newer") == newer
+
+
+def test_a_protected_topic_isnt_replaced(node):
+    """--replace is a deletion, so deletion.protection.enable refuses it."""
+    clients.create_topic(node, "orders")
+    delete(node, "orders")
+    clients.create_topic(node, "orders", config={"deletion.protection.enable": "true"})
+    assert "is protected" in node.weir("topics undelete", "orders", "--replace", code=1).stderr
+
+
+def test_the_command_doesnt_guess_among_topics_of_one_name(node):
+    """It lists them, and --topic-id chooses."""
+    clients.create_topic(node, "orders", PARTITIONS)
+    stored = write(node, "orders", 5)
+    delete(node, "orders")
+    clients.create_topic(node, "orders")
+    delete(node, "orders")
+    refused = node.weir("topics undelete", "orders", code=1)
+    older = node.json("topics list-deleted", "orders")[1]["id"]
+    assert older in refused.stdout and "--topic-id" in refused.stderr
+
+    node.weir("topics undelete", "--topic-id", older)
+    assert read(node, "orders") == stored
+
+
+def test_lost_files_refuse_the_undeletion(orders):
+    """Nothing is created. With --accept-loss, the other partitions come back."""
+    delete(orders, "orders")
+    for node in orders.nodes:
+        until("the logs are kept", lambda: len(kept_logs(node)) == PARTITIONS)
+        shutil.rmtree(*node.data.glob("orders-1.*"))
+    assert "Partition 1 may lack acknowledged records" in orders.weir("topics undelete", "orders", code=1).stderr
+    assert "orders" not in clients.topics(orders)
+
+    orders.weir("topics undelete", "orders", "--accept-loss")
+    assert read(orders, "orders") == {place: value for place, value in orders.stored.items() if place[0] != 1}
+
+
+def shorten_kept_log(node, partition):
+    segment = until("the log is kept", lambda: next(node.data.glob(f"orders-{partition}.*/*.log"), None))
+    os.truncate(segment, segment.stat().st_size // 2)
+
+
+def test_one_shortened_log_loses_nothing(orders):
+    """The election compares the kept logs, so it doesn't matter that the old leader's log has lost its end."""
+    leader = orders.node(clients.partitions(orders, "orders")[0].leader)
+    delete(orders, "orders")
+    shorten_kept_log(leader, 0)
+    orders.weir("topics undelete", "orders")
+    assert read(orders, "orders") == orders.stored
+
+
+def test_a_shortened_only_log_keeps_the_topic_closed(node):
+    """The command names the partition and its offsets. Only --accept-loss opens the topic."""
+    clients.create_topic(node, "orders")
+    write(node, "orders", 100, partitions=[0])
+    delete(node, "orders")
+    shorten_kept_log(node, 0)
+    assert "ended at 100 when it was deleted" in node.weir("topics undelete", "orders", code=1).stderr
+    assert node.json("topics list-deleted")[0]["state"] == "being undeleted as orders"
+    assert "has lost the offsets" in node.weir("topics undelete", "orders", "--accept-loss").stderr
+
+
+def test_deleted_records_stay_deleted(node, tmp_path):
+    """The start offset that DeleteRecords has set just before the deletion comes back too."""
+    clients.create_topic(node, "orders")
+    stored = write(node, "orders", 10, partitions=[0])
+    offsets = write_json(tmp_path / "offsets.json", {"version": 1, "partitions": [{"topic": "orders", "partition": 0, "offset": 4}]})
+    node.weir("delete-records", "--offset-json-file", offsets)
+    delete(node, "orders")
+    node.weir("topics undelete", "orders")
+    assert read(node, "orders") == {place: value for place, value in stored.items() if place[1] >= 4}
+
+
+def test_an_open_transaction_is_aborted_and_listed(node):
+    """Readers of committed records get past the transaction, and don't see its records."""
+    clients.create_topic(node, "orders", PARTITIONS)
+    producer = clients.producer(node, {"transactional.id": "billing"})
+    producer.init_transactions(LIMIT)
+    producer.begin_transaction()
+    stored = write(node, "orders", 2, producer=producer)
+    producer.commit_transaction(LIMIT)
+    producer.begin_transaction()
+    first_offset = min(write(node, "orders", 2, partitions=[1], producer=producer))[1]
+    delete(node, "orders")
+
+    (aborted,) = node.json("topics undelete", "orders")["aborted_transactions"]
+    assert (aborted["partition"], aborted["first_offset"], aborted["transactional_id"]) == (1, first_offset, "billing")
+    stored |= write(node, "orders", 1)
+    assert read(node, "orders") == stored
+
+
+def test_a_purged_topic_leaves_no_files(orders):
+    """That includes the files of a broker that was down at the time."""
+    delete(orders, "orders")
+    until("the logs are kept", lambda: kept_logs(orders.node(3)))
+    orders.node(3).kill()
+    assert "--yes" in orders.weir("topics purge", "orders", code=None).stderr
+    orders.weir("topics purge", "orders", "--yes")
+    orders.node(3).start()
+    until("the files are gone", lambda: not any(list(node.data.glob("*-delete")) for node in orders.nodes))
+    assert "no deleted topic orders is kept" in orders.weir("topics undelete", "orders", code=1).stderr
+
+
+def test_a_deleted_topic_expires(node):
+    """deleted.topic.retention.ms also applies to the topics that were deleted before it was lowered."""
+    clients.create_topic(node, "orders", PARTITIONS)
+    write(node, "orders", 1)
+    delete(node, "orders")
+    until("the logs are kept", lambda: kept_logs(node))
+    node.weir("configs", "--alter", "--broker-defaults", "--add-config", "deleted.topic.retention.ms=1")
+    until("the files are gone", lambda: not list(node.data.glob("*-delete")))
+    assert node.json("topics list-deleted") == []
+
+
+@pytest.mark.root
+def test_kept_files_count_as_free_space_and_give_way(tmp_path):
+    """Another topic can fill most of the disk without one refused write."""
+    def usable_megabytes():
+        return node.json("status")["brokers"][0]["dirs"][0]["free"] >> 20
+
+    with Tmpfs(tmp_path / "disk", 200) as disk:
+        node = Node(disk.path).start()
+        clients.create_topic(node, "orders")
+        clients.create_topic(node, "other")
+        write(node, "orders", 1200, partitions=[0], size=100_000)
+        delete(node, "orders")
+        until("the kept files count as free", lambda: usable_megabytes() > 180)
+        assert kept_logs(node)
+
+        producer = clients.producer(node, {"retries": 0})
+        for _ in range(150):
+            write(node, "other", 10, partitions=[0], producer=producer, size=100_000)
+        assert "short of space" in node.output()
+        node.stop()

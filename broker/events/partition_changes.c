@@ -1,6 +1,7 @@
 #include "broker/events/partition_changes.h"
 #include "base/trace.h"
 #include "metadata/election/witnesses.h"
+#include "metadata/kinds/deleted_topics.h"
 #include "metadata/program.h"
 #include "quorum/recover.h"
 
@@ -80,7 +81,11 @@ static void on_partition_changed(void *arg, const struct image_topic *topic,
                                  const struct image_partition *before, const struct image_partition *after)
 {
     const struct comparison *c = arg;
+    const bool is_new_and_unclean = !before && after->unclean_epoch > 0;
+    struct uuid deleted_id;
 
+    if (is_new_and_unclean && topic_is_being_undeleted(c->image, topic, &deleted_id) && is_reporter(c, after))
+        TRACE(c->node->io, undeleted_with_loss, STR(topic->name), partition_index(after));
     if (!before || !after)
         return;
     report_loss(c, topic, before, after);

@@ -5,6 +5,7 @@
 # With a Probe, which is a reference to an object (bucket/format/object.h), the broker only looks for that object in its own folder.
 # ProbeFailure says why it hasn't found the object.
 # With OnlyDescribes, nothing changes. A leader that knows the flag sets IsDescribed, and lists the transactions that it would abort.
+# With AcceptsLoss, a log that ends before EndOffset counts as complete, and its leader warns of that.
 api RestoreRecords key=28690 versions=0 flexible=0+ listeners=broker
 
 request
@@ -16,6 +17,7 @@ request
         Records      records      0+
     Probe            bytes?       0+  tag=0 default=null
     OnlyDescribes    bool         0+  tag=1
+    AcceptsLoss      bool         0+  tag=2
 
 response
     ErrorCode       int16        0+

@@ -83,6 +83,7 @@ def test_a_topic_comes_back_with_its_records_and_settings(node):
     assert (0, 3000) in stored
     assert "retention.ms=123456789" in node.weir("topics describe", "orders").stdout
     assert node.json("topics list-deleted") == []
+    assert "undeleted topic orders with 3 partitions" in node.weir("events").stdout
 
 
 @pytest.mark.parametrize("how", ["stop", "kill"])
@@ -159,6 +160,7 @@ def test_lost_files_refuse_the_undeletion(orders):
 
     orders.weir("topics undelete", "orders", "--accept-loss")
     assert read(orders, "orders") == {place: value for place, value in orders.stored.items() if place[0] != 1}
+    assert "may lack acknowledged records: orders-1" in orders.weir("events").stdout
 
 
 def shorten_kept_log(node, partition):
@@ -184,6 +186,7 @@ def test_a_shortened_only_log_keeps_the_topic_closed(node):
     assert "ended at 100 when it was deleted" in node.weir("topics undelete", "orders", code=1).stderr
     assert node.json("topics list-deleted")[0]["state"] == "being undeleted as orders"
     assert "has lost the offsets" in node.weir("topics undelete", "orders", "--accept-loss").stderr
+    assert "may lack acknowledged records: orders-0" in node.weir("events").stdout
 
 
 def test_deleted_records_stay_deleted(node, tmp_path):
@@ -225,6 +228,7 @@ def test_a_purged_topic_leaves_no_files(orders):
     orders.node(3).start()
     until("the files are gone", lambda: not any(list(node.data.glob("*-delete")) for node in orders.nodes))
     assert "no deleted topic orders is kept" in orders.weir("topics undelete", "orders", code=1).stderr
+    assert "purged the deleted topic orders" in orders.weir("events").stdout
 
 
 def test_a_deleted_topic_expires(node):
@@ -242,7 +246,7 @@ def test_a_deleted_topic_expires(node):
 def test_kept_files_count_as_free_space_and_give_way(tmp_path):
     """Another topic can fill most of the disk without one refused write."""
     def usable_megabytes():
-        return node.json("status")["brokers"][0]["dirs"][0]["free"] >> 20
+        return node.json("status", "--overview", code=None)["nodes"][0]["dirs"][0]["free"] >> 20
 
     with Tmpfs(tmp_path / "disk", 200) as disk:
         node = Node(disk.path).start()

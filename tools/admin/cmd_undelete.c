@@ -287,14 +287,11 @@ static void advance_partitions(struct undeletion *u, const struct UndeleteTopicR
             continue;
         }
         struct RestoreRecordsRequest *in = request_for(u, calls, &n, p->leader_id);
-        const bool demands_end = stage == UNCHECKED || !u->accepts_loss;
 
         in->only_describes = stage == UNCHECKED;
-        in->partitions.v[in->partitions.n++] =
-            (struct RestoreRecordsRequest_Partition){.topic_id = u->id,
-                                                     .index = index,
-                                                     .end_offset = demands_end ? p->end_offset : 0,
-                                                     .records = SLICE("")};
+        in->accepts_loss = stage == CHECKED && u->accepts_loss;
+        in->partitions.v[in->partitions.n++] = (struct RestoreRecordsRequest_Partition){
+            .topic_id = u->id, .index = index, .end_offset = p->end_offset, .records = SLICE("")};
     }
     if (n > 0)
         session_call_all(u->t, calls, n);

@@ -1,6 +1,7 @@
 #include "tools/metadata/words.h"
 #include "base/check.h"
 #include "config/config.h"
+#include "metadata/kinds/deleted_topics.h"
 #include "metadata/kinds/tiers.h"
 #include "metadata/states.h"
 #include "proto/records/DelegationTokenRecord.h"
@@ -151,6 +152,21 @@ static void report_token_change(void *arg, const struct image_token *before, con
     if (words)
         report_change(w, "token", arena_str(a, token->token.token_id), "token", was, is, words);
     arena_reset(a);
+}
+
+/* The deletion itself is reported with the topic, so only the end of the entry is news. */
+static void report_deleted_topic_change(void *arg, const struct image_deleted_topic *before,
+                                        const struct image_deleted_topic *after)
+{
+    struct words *w = arg;
+
+    if (after)
+        return;
+    const bool is_undeleted = image_topic_by_id(w->after, before->undeleted_id) != NULL;
+
+    report_change(w, "topic", arena_str(&w->arena, before->name), "deleted topic", "kept", NULL,
+                  is_undeleted ? "is undeleted, and open to clients" : "can't be undeleted any more");
+    arena_reset(&w->arena);
 }
 
 /* ---- brokers ---- */
@@ -486,6 +502,7 @@ void meta_report_changes(const struct image *before, const struct image *after, 
                                    .scram = report_scram_change,
                                    .token = report_token_change,
                                    .tier = report_tier_change,
+                                   .deleted_topic = report_deleted_topic_change,
                                    .acl = report_acl_change,
                                    .quota = report_quota_change,
                                    .arg = &w};

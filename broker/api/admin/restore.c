@@ -1,5 +1,6 @@
 /* The requests of `weir restore`. Both need ALTER on the cluster, with which a user could give itself any
  * other right. The audit log has RestoreMetadata, without which RestoreRecords changes nothing. */
+#include "base/trace.h"
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
@@ -59,6 +60,17 @@ static enum err describe_part(struct shard *shard, const struct partition *p,
     return E_OK;
 }
 
+static void accept_short_log(const struct serving_loop *owner, const struct partition *p,
+                             struct restore_part *part)
+{
+    const struct image_topic *topic = image_topic_by_id(owner->image, part->item.id.topic_id);
+
+    if (!topic || partition_end(p) >= part->goal.end)
+        return;
+    TRACE(owner->node->io, undeleted_with_loss, STR(topic->name), part->item.id.index);
+    part->goal.end = partition_end(p);
+}
+
 /* Appends the restored batches to one partition, and waits until its followers have them. */
 static void restore_part(struct shard *shard, struct scatter_item *it)
 {
@@ -68,6 +80,8 @@ static void restore_part(struct shard *shard, struct scatter_item *it)
     struct partition *p;
 
     it->err = partition_find(ps, &it->id, &p);
+    if (!it->err && in->accepts_loss)
+        accept_short_log(shard->owner, p, part);
     if (!it->err && in->only_describes)
         it->err = describe_part(shard, p, part->out);
     else if (!it->err)

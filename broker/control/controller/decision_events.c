@@ -4,6 +4,7 @@
 #include "base/text/ip.h"
 #include "broker/events/events.h"
 #include "broker/request/client_log.h"
+#include "metadata/kinds/deleted_topics.h"
 #include "metadata/record_text.h"
 #include <stdio.h>
 
@@ -309,11 +310,25 @@ static void tell_acl(const struct telling *t, const char *verb, const struct Acc
                          acl->resource_name);
 }
 
+static const char *verb_of_creation(const struct telling *t)
+{
+    return t->request->decide == decide_undelete_topic ? "undeleted" : "created";
+}
+
+/* The end of an undeletion also forgets a deleted topic, but is no purge. */
+static void tell_purge(const struct telling *t, const struct NoOpRecord *r)
+{
+    const struct image_deleted_topic *deleted = image_deleted_topic(t->before, r->topic_id);
+
+    if (deleted && r->deleted_ms == 0 && !image_topic_by_id(t->before, deleted->undeleted_id))
+        (void)topic_line(t, "purged the deleted", deleted->name);
+}
+
 static void tell_new_partition(const struct telling *t, const struct record_partition *p)
 {
     const struct image_topic *topic = image_topic_by_id(t->before, p->topic);
     const bool is_new_topic = t->request->decide != decide_create_partitions;
-    const char *verb = is_new_topic ? "created" : "enlarged";
+    const char *verb = is_new_topic ? verb_of_creation(t) : "enlarged";
     struct line *l = topic ? topic_line(t, verb, topic->name) : NULL;
 
     if (l) {
@@ -329,7 +344,10 @@ static void tell_change_of_user(const struct telling *t, const struct meta_recor
 
     switch (r->type) {
     case RECORD_TOPIC:
-        (void)topic_line(t, "created", r->topic.name);
+        (void)topic_line(t, verb_of_creation(t), r->topic.name);
+        break;
+    case RECORD_NO_OP:
+        tell_purge(t, &r->no_op);
         break;
     case RECORD_PARTITION:
         tell_new_partition(t, &r->partition);

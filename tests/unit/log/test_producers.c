@@ -352,3 +352,26 @@ TEST_EACH(producers, checks_match_a_simple_model, seeds)
     CHECK(m.n > 1000);
     fixture_close(&b);
 }
+
+/* After an undeletion, a producer may go on at any sequence, and a batch that looks like an old one is no duplicate. */
+TEST(producers, sequences_from_before_an_undeletion_dont_count)
+{
+    struct producer_past past;
+    struct fixture b;
+
+    fixture_open(&b);
+    CHECK_OK(produce(&b, 1, 0, 0, 3));
+    CHECK_OK(produce(&b, 1, 0, 3, 3));
+    const int64_t undeleted_at = b.end;
+
+    for (int32_t sequence = 0; sequence <= 3; sequence += 3) {
+        struct producer_batch again = batch_of(&b, 1, 0, sequence, 3);
+
+        again.sequences_from = undeleted_at;
+        CHECK_OK(producers_check(&b.p, &again, FROM_CLIENT, &past));
+        write_batch(&b, &again);
+        CHECK_EQ(producers_check(&b.p, &again, FROM_CLIENT, &past), E_DUPLICATE_SEQUENCE_NUMBER);
+        CHECK_EQ(past.last_offset, b.end - 1);
+    }
+    fixture_close(&b);
+}

@@ -149,6 +149,20 @@ static const struct golden GOLDEN[] = {
     {{.type = RECORD_UNREGISTER_CONTROLLER, .unregister_controller = {.controller_id = 7}},
      "011d000000000700"},
     {{.type = RECORD_NO_OP}, "01140000"},
+    {{.type = RECORD_NO_OP,
+      .no_op = {.topic_id = {{[15] = 7}},
+                .deleted_ms = 2,
+                .deleted_by = {(uint8_t *)"u", 1},
+                .records = {(uint8_t *)"r", 1},
+                .undeleted_id = {{[15] = 8}},
+                .end_offsets = {(int64_t[]){3}, 1}}},
+     "01140006"
+     "80e0011000000000000000000000000000000007"
+     "81e001080000000000000002"
+     "82e001020275"
+     "83e001020272"
+     "84e0011000000000000000000000000000000008"
+     "85e00109020000000000000003"},
     {{.type = RECORD_BEGIN_TRANSACTION, .begin_transaction = {.name = {(uint8_t *)"n", 1}}},
      "011700010002026e"},
     {{.type = RECORD_END_TRANSACTION}, "01180000"},

@@ -122,6 +122,22 @@ BUCKET_TEST(bucket_sweep, removes_only_garbage_and_only_in_time)
           !exists(of_tier.point.snapshot.v[0].id));
 }
 
+/* The tiered records of a deleted topic stay for as long as the topic can be undeleted, even beyond the grace period. */
+BUCKET_TEST(bucket_sweep, spares_the_tiers_of_a_deleted_topic)
+{
+    const struct sample of_tier = sample_objects();
+
+    create_topic();
+    set_tier(&of_tier.catalog_ref, 4);
+    REPLAY(.type = RECORD_NO_OP, .no_op = {.topic_id = TOPIC_ID, .deleted_ms = 1});
+    REPLAY(.type = RECORD_REMOVE_TOPIC, .remove_topic.topic_id = TOPIC_ID);
+    CHECK_OK(sweep_times(8));
+    CHECK(exists(of_tier.catalog_ref.id) && exists(of_tier.runs[0].index.id));
+    REPLAY(.type = RECORD_NO_OP, .no_op.topic_id = TOPIC_ID);
+    CHECK_OK(sweep_times(8));
+    CHECK(!exists(of_tier.catalog_ref.id));
+}
+
 /* A sweep reports a pack that a tier or the newest point has lost, and removes nothing until neither needs it. */
 BUCKET_TEST(bucket_sweep, notices_missing_packs)
 {

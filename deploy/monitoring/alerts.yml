@@ -520,7 +520,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}1 topic is being restored: weir status names it. Its clients wait, and nothing is removed from the bucket"
-          action: "If weir restore has ended, run the same command again. To give that topic up, delete it first."
+          action: "If weir restore or weir topics undelete has ended, run the same command again. To give that topic up, delete it first."
 
       - alert: WeirBucketSweepFails
         expr: weir_bucket_sweep_failing > weir_bucket_failing

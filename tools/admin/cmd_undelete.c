@@ -414,8 +414,7 @@ static void report(struct undeletion *u)
     row_int(rows, "partitions", u->n_partitions);
     if (u->transactions.n > 0)
         report_transactions(u);
-    row_print(rows,
-              "Topic {topic} is back, with the new id {id}. Restart its consumers and its transactional "
-              "producers.\n");
+    row_print(rows, "Topic {topic} is back, with the new id {id}. Its consumers and transactional producers "
+                    "may need a restart.\n");
     row_end(rows);
 }

@@ -230,6 +230,27 @@ static void on_call_timeout(struct timer *timer)
     call_respond(call);
 }
 
+/* Returns true for a client's request that changes nothing, such as DescribeQuorum. */
+static bool is_read(const struct control_call *call)
+{
+    return is_client_call(call) && !(call->handler->traits & AUDITED);
+}
+
+/* Responds to a read from the committed metadata, in one step. In the controller's queue, the read would wait
+ * until all earlier records have committed, and on a full disk those records wait for space. */
+static void read_committed(struct control *c, struct control_call *call)
+{
+    struct ctl_out o = {.rules = &c->rules,
+                        .user = call->user,
+                        .arena = call->arena,
+                        .work = call->arena,
+                        .version = call->version};
+
+    call->decide(ctl_image(c->ctl), call->in, call->out, &o);
+    ASSERT(o.records.n == 0 && !o.more);
+    on_call_decided(&call->ctl, E_OK);
+}
+
 /* Hands the call to this node's controller, which decides it or refuses it with E_NOT_CONTROLLER. */
 static void call_submit(struct control_call *call)
 {
@@ -262,7 +283,14 @@ static void call_submit(struct control_call *call)
     }
     if (c->leads)
         controller_tasks_before_decision(c->tasks, call);
-    call->held = c->on_reserve && c->leads && !c->ending && !(call->handler->traits & ON_FULL_DISK);
+
+    const bool lacks_space = c->on_reserve && c->leads && !c->ending;
+
+    if (lacks_space && is_read(call)) {
+        read_committed(c, call);
+        return;
+    }
+    call->held = lacks_space && !(call->handler->traits & ON_FULL_DISK);
     if (call->held)
         list_add(&c->held, &call->ctl.link);
     else

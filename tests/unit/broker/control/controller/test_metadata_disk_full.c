@@ -1,5 +1,7 @@
 /* Another node leads when the leader's metadata disk is full or hangs. */
 #include "base/trace.h"
+#include "proto/schema/DescribeQuorum.h"
+#include "proto/schema/ListPartitionReassignments.h"
 #include "tests/unit/broker/support/three_nodes_world.h"
 
 /* ---- a disk that is full ---- */
@@ -143,6 +145,54 @@ TEST_LONG(metadata_disk_full, a_leader_without_free_space_hands_over)
         CHECK(control_quorum_view(w.v[i]->node->control).failed == E_OK);
         three_nodes_drop(&w);
     }
+}
+
+static void check_reads_are_answered(struct three_nodes *w, int via)
+{
+    struct DescribeQuorumRequest *in = wire_in(&w->requests[via], API_DescribeQuorum);
+
+    PROTO_ARRAY_NEW(&w->requests[via].arena, DescribeQuorumRequest_TopicData, in->topics, 1);
+    PROTO_ARRAY_NEW(&w->requests[via].arena, DescribeQuorumRequest_PartitionData, in->topics.v[0].partitions,
+                    1);
+    in->topics.v[0].topic_name = SLICE("__cluster_metadata");
+    const struct DescribeQuorumResponse *quorum = three_nodes_request(w, via, in);
+
+    CHECK_EQ(quorum->error_code, 0);
+    CHECK_EQ(quorum->topics.v[0].partitions.v[0].leader_id, three_nodes_leader(w) + 1);
+
+    const struct ListPartitionReassignmentsResponse *moves =
+        three_nodes_request(w, via, wire_in(&w->requests[via], API_ListPartitionReassignments));
+
+    CHECK_EQ(moves->error_code, 0);
+}
+
+/* Requests that only read are answered on full metadata disks, even behind a deletion that waits for space. */
+TEST(metadata_disk_full, reads_never_wait_for_space)
+{
+    struct three_nodes w;
+
+    three_nodes_init(&w, 1);
+    for (int i = 0; i < N; i++)
+        limit(&w, i, FREE_BYTES);
+    for (int i = 0; i < N; i++)
+        fill(&w, i, 0);
+    check_reads_are_answered(&w, 1);
+    for (int i = 0; i < N; i++)
+        sim_disk_limit(w.sim, i + 1, 0);
+    for (int n = 0; n == 0 || w.responded[2]; n++) {
+        char topic[16];
+
+        CHECK(n < w.topics);
+        snprintf(topic, sizeof(topic), "t%d", n);
+        three_nodes_send(&w, 2, WIRE_BUILD(&w.requests[2], DeleteTopics, .topic = topic));
+        (void)sim_run(w.sim, three_nodes_has_response, &w.responded[2], 1000 * NS_PER_MS);
+    }
+    check_reads_are_answered(&w, 1);
+    CHECK(!w.responded[2]);
+    for (int i = 0; i < N; i++)
+        limit(&w, i, -1);
+    three_nodes_run(&w, 5000); /* the waiting requests end */
+    three_nodes_drop(&w);
 }
 
 /* ---- a start without disk space ---- */

@@ -344,6 +344,12 @@ static void losses_check(struct examination *x)
 
 /* ---- controllers ---- */
 
+/* Returns true if the cluster is known to have no active controller. */
+static bool lacks_controller(const struct view *v)
+{
+    return v->controller < 0 && !v->is_controller_unknown;
+}
+
 /* Reports voters that lag or are missing, and a quorum that has no leader or would lose it with the next
  * failure. */
 static void quorum_check(struct examination *x)
@@ -373,11 +379,13 @@ static void quorum_check(struct examination *x)
         cause = FINDING_BROKER_DOWN;
     else if (late.n > 0)
         cause = FINDING_VOTER_BEHIND;
-    if (v->controller < 0)
+    if (v->is_controller_unknown)
+        add_finding(x, NO_FINDING, FINDING_CONTROLLER_UNKNOWN, (struct values){.n = 1});
+    else if (v->controller < 0)
         add_finding(x, cause, FINDING_NO_CONTROLLER, (struct values){.n = 1});
     else if (cause != NO_FINDING && down + late.n >= (v->n_voters - 1) / 2)
         add_finding(x, cause, FINDING_QUORUM_AT_RISK, (struct values){.n = 1});
-    if (v->controller < 0 && v->n_voters > 1 && v->controllers_program != PROGRAM_KAFKA)
+    if (lacks_controller(v) && v->n_voters > 1 && v->controllers_program != PROGRAM_KAFKA)
         add_advice(x, cause == NO_FINDING ? FINDING_NO_CONTROLLER : cause, FINDING_MAY_RECOVER_QUORUM,
                    (struct values){0});
 }
@@ -414,7 +422,7 @@ enum finding_id partition_problem(const struct view *v, const struct view_partit
     /* The controller lowers min.insync.replicas to the number of replicas. */
     if (in_sync - stopped < min(p->min_isr, counted))
         return FINDING_UNDER_MIN_ISR;
-    if (stopped > 0 && v->controller < 0)
+    if (stopped > 0 && lacks_controller(v))
         return FINDING_ISR_STUCK;
     return is_under_replicated(in_sync - stopped, p->n, adding) ? FINDING_UNDER_REPLICATED : NO_FINDING;
 }
@@ -825,6 +833,7 @@ static void examine(struct examination *x)
         x->broker_causes[i] = NO_FINDING;
     brokers_check(x);
     disks_check(x);
+    examine_floods(x);
     unhealthy_dirs_check(x, FINDING_DIRECTORY_HANGS);
     unhealthy_dirs_check(x, FINDING_DIRECTORY_FULL);
     network_check(x);

@@ -60,6 +60,8 @@ struct finding *finding_insert(struct arena *a, struct diagnosis *d, const struc
 /* Returns `advice` with `flags` appended to each command that the advice quotes. */
 const char *add_flags_to_commands(struct arena *a, const char *advice, const char *flags);
 
+/* Adds the topics that fill a disk (diagnosis_floods.c). */
+void examine_floods(struct examination *x);
 /* Adds the problems of tiered storage, the backup and a running restore (diagnosis_bucket.c). */
 void examine_bucket(struct examination *x);
 /* Adds what will soon expire, has waited too long, or has happened recently (diagnosis_time.c). */

@@ -302,6 +302,8 @@ void view_add_status(struct arena *a, struct view *v, struct view_broker *b,
     b->state = status->state_memory.v;
     b->bucket = (const void *)arena_copy(a, slice_of(&status->bucket, sizeof(status->bucket))).p;
     b->n_state = status->state_memory.n;
+    b->floods = status->floods.v;
+    b->n_floods = status->floods.n;
     b->lacks_bucket = status->lacks_bucket;
     b->restoring_topics = status->restoring_topics;
     b->first_restoring_topic = status->first_restoring_topic;

@@ -74,6 +74,9 @@ struct view_broker {
      * the backup (first field) or a follower (second field) has yet to copy the tombstones.
      * `awaited_follower` is the id of one such follower. */
     int32_t purges_awaiting_backup, purges_awaiting_followers, awaited_follower;
+    /* The topics that cause most of the growth of one of the broker's disks. */
+    const struct NodeStatusResponse_Flood *floods;
+    int n_floods;
     struct view_names full_dirs, hanging_dirs, late_threads;
     struct ids unreachable_leaders;
     /* Why the controller doesn't act on these yet: an enum cut_wait (metadata/broker_health.h). */
@@ -194,6 +197,8 @@ struct view {
     struct slice cluster_id;
     int32_t controller; /* The id of the active controller. -1 if there is none, or it wasn't read. */
     int64_t now_ms;     /* the current time by the active controller's clock */
+    /* True if `controller` is -1 only because no controller has responded in time. */
+    bool is_controller_unknown;
     /* Whether the controllers run weir or Kafka. All voters of a quorum run the same program. The tools learn
      * this from a voter that is also a broker, or from any broker that runs weir. */
     enum node_program controllers_program;

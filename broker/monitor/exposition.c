@@ -32,6 +32,7 @@ enum metric_scope {
     FOLLOWER,
     LEADER,
     LOST,
+    FLOOD,
     TOPIC,
     GROUP,
     ACTIVITY,
@@ -88,6 +89,7 @@ static int series_count(const struct exposition *e, enum metric_scope scope)
                           [FOLLOWER] = n->n_followers,
                           [LEADER] = n->health.unreachable_leaders.n,
                           [LOST] = n->damage.n_lost,
+                          [FLOOD] = n->health.floods.n,
                           [TOPIC] = n->n_topics,
                           [GROUP] = n->n_groups,
                           [ACTIVITY] = n->n_activities,
@@ -146,6 +148,7 @@ static union value series_value(const struct exposition *e, enum metric_id id, i
     const struct event_numbers *v = scope == EVENT ? &n->events[i] : NULL;
     const struct follower_numbers *f = scope == FOLLOWER ? &n->followers[i] : NULL;
     const struct lost_range *r = scope == LOST ? &n->damage.lost[i] : NULL;
+    const struct flood *fl = scope == FLOOD ? &n->health.floods.v[i] : NULL;
     const struct topic_numbers *t = scope == TOPIC ? &n->topics[i] : NULL;
     const struct group_numbers *g = scope == GROUP ? &n->groups[i] : NULL;
     const struct group_activity *ga = scope == ACTIVITY ? &n->activities[i] : NULL;
@@ -177,6 +180,13 @@ static void write_lost_labels(struct bytes *to, const struct lost_range *r)
     prometheus_write_label(to, "topic", r->topic);
     write_number_label(to, "partition", r->index);
     bytes_printf(to, ",offsets=\"%" PRId64 "-%" PRId64 "\"", r->offsets.first, r->offsets.end - 1);
+}
+
+static void write_flood_labels(struct bytes *to, const struct flood *f)
+{
+    prometheus_write_label(to, "dir", SLICE(f->dir));
+    prometheus_write_label(to, "topic", SLICE(f->topic));
+    prometheus_write_label(to, "user", SLICE(f->user));
 }
 
 static void write_group_labels(struct bytes *to, struct slice group, struct slice topic)
@@ -240,6 +250,9 @@ static void write_name_labels(const struct exposition *e, enum metric_scope scop
         break;
     case LOST:
         write_lost_labels(to, &n->damage.lost[i]);
+        break;
+    case FLOOD:
+        write_flood_labels(to, &n->health.floods.v[i]);
         break;
     case TOPIC:
         prometheus_write_label(to, "topic", n->topics[i].name);

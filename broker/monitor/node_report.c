@@ -58,6 +58,20 @@ static void add_set_aside(struct node_report *r, struct slice partitions)
     r->out.committed_set_aside.n = names.n;
 }
 
+/* The full report goes to the status page, which must not name users. */
+static void add_floods(struct node_report *r, const struct health_summary *s)
+{
+    r->out.floods.v = arena_array(&r->arena, struct NodeStatusResponse_Flood, s->floods.n);
+    each (f, s->floods)
+        r->out.floods.v[r->out.floods.n++] = (struct NodeStatusResponse_Flood){
+            .dir = SLICE(f->dir),
+            .topic = arena_copy(&r->arena, SLICE(f->topic)),
+            .user = arena_copy(&r->arena, SLICE(r->in->brief ? f->user : "")),
+            .bytes_per_second = f->bytes_per_s,
+            .seconds_left = f->seconds_left,
+            .is_refused = f->is_refused};
+}
+
 static void add_problems(struct node_report *r, const struct node *node, int64_t now,
                          const struct health_summary *s)
 {
@@ -66,6 +80,7 @@ static void add_problems(struct node_report *r, const struct node *node, int64_t
     out->limits_reached = limits_reached(node, now);
     out->metadata_damaged = trace_count(io_trace(node->io), TR_metadata_log_damaged) > 0;
     add_set_aside(r, s->set_aside);
+    add_floods(r, s);
     out->offline_replicas.v = arena_array(&r->arena, struct slice, s->n_offline_replicas);
     for (int i = 0; i < s->n_offline_replicas; i++)
         out->offline_replicas.v[out->offline_replicas.n++] = arena_copy(&r->arena, s->offline_replicas[i]);

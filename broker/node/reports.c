@@ -107,6 +107,11 @@ void report_set_aside(struct node *node, const char *dir, struct slice partition
                                                 .set_aside = {dir, heap_str(node->heap, partitions)}});
 }
 
+void report_floods(struct node *node, struct flood_report report)
+{
+    report_problem(node, (struct health_report){.about = ABOUT_FLOODS, .floods = report});
+}
+
 void report_await_health(struct node *node, enum err *result, struct msg *call)
 {
     report_problem(node, (struct health_report){.about = ABOUT_WAIT, .wait = {call, result}});

@@ -6,8 +6,10 @@
  * Loop: any. The inboxes are set before the first serving loop starts. */
 #pragma once
 #include "base/containers/list.h"
+#include "base/containers/vector.h"
 #include "broker/node/partition_id.h"
 #include "metadata/election/election.h"
+#include "metadata/topic_name.h"
 #include "proto/schema/AlterTier.h"
 
 /* The common header of all reports. */
@@ -158,6 +160,22 @@ struct set_aside_report {
 };
 void report_set_aside(struct node *node, const char *dir, struct slice partitions);
 
+/* A topic that causes most of the growth of a log directory's disk (data/storage/disk_growth.h). */
+struct flood {
+    const char *dir; /* lives as long as the node */
+    char topic[TOPIC_NAME_MAX + 1];
+    char user[264]; /* who writes most, as a printable text; empty if this broker hasn't led the topic */
+    int64_t bytes_per_s;
+    int64_t seconds_left; /* until the disk is full */
+    bool is_refused;
+};
+/* Replaces the last report about the directory `dir`. The receiver frees `floods`. */
+struct flood_report {
+    const char *dir;
+    VECTOR(struct flood) floods;
+};
+void report_floods(struct node *node, struct flood_report report);
+
 struct health_wait {
     struct msg *call;
     enum err *result;
@@ -176,6 +194,7 @@ struct health_report {
         ABOUT_REPLICA,
         ABOUT_OFFLINE,
         ABOUT_SET_ASIDE,
+        ABOUT_FLOODS,
         ABOUT_WAIT
     } about;
     union {
@@ -185,6 +204,7 @@ struct health_report {
         struct damage_report replica;
         struct offline_report offline;
         struct set_aside_report set_aside;
+        struct flood_report floods;
         struct health_wait wait;
     };
 };

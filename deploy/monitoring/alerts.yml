@@ -87,6 +87,21 @@ groups:
           summary: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}1 log directory is full: {{ $labels.dir }} on {{ $labels.instance }}"
           action: "Add space, delete topics, or lower retention.ms or retention.bytes of large topics; until then, other replicas lead where they can."
 
+      - alert: WeirTopicRefused
+        expr: weir_flood_refused == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}A topic has almost filled a disk, so it takes no more records, while the other topics go on: {{ $labels.topic }} ({{ with $labels.user }}user {{ . }}, {{ end }}{{ with printf \"weir_flood_growth_bytes_per_second{instance=%q,dir=%q,topic=%q} > 0\" $labels.instance $labels.dir $labels.topic | query }}{{ . | first | value | humanize }}B/s {{ end }}on {{ $labels.dir }} of {{ $labels.instance }})"
+          action: "Stop the producer if it writes by mistake; then lower retention.ms or retention.bytes of that topic, or add space; producers retry, and go on when 5 % of the disk, or 10 GB, are free."
+
+      - alert: WeirTopicFillsDisk
+        expr: weir_flood_time_left_seconds < 6 * 3600
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}A topic is filling a disk: {{ $labels.topic }} ({{ with $labels.user }}user {{ . }}, {{ end }}{{ with printf \"weir_flood_growth_bytes_per_second{instance=%q,dir=%q,topic=%q} > 0\" $labels.instance $labels.dir $labels.topic | query }}{{ . | first | value | humanize }}B/s {{ end }}on {{ $labels.dir }} of {{ $labels.instance }}, full in {{ $value | humanizeDuration }})"
+          action: "Ask whether that growth is intended; lower retention.ms or retention.bytes of that topic, give the user a quota, or add space."
+
       - alert: WeirDiskFull
         expr: ceil(100 - 100 * weir_disk_free_bytes / weir_disk_size_bytes) >= 95
         for: 5m

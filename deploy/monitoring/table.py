@@ -13,7 +13,7 @@ LABELS = {"NODE": "", "BUCKET": "", "BALANCER": "",
           "BUILD": "version", "API": "api", "ERROR": "api, error", "LOOP": "loop", "DIR": "dir", "EVENT": "event",
           "VOTER": "node", "FOLLOWER": "broker", "LEADER": "broker", "LOST": "topic, partition, offsets", "TOPIC": "topic",
           "CLUSTER": "cluster_id", "FINDING": "finding, and topic or group", "DECISION": "decision", "GIVEN_UP": "topic, partition",
-          "STATE": "kind", "PHASE": "api, phase", "LISTENER": "listener",
+          "FLOOD": "dir, topic, user", "STATE": "kind", "PHASE": "api, phase", "LISTENER": "listener",
           "GROUP": "group, topic", "ACTIVITY": "group",
           "SHARE_GROUP": "group, topic", "DELIVERY": "group, topic", "PARTITION": "topic, partition"}
 HEAD = """# Metrics
@@ -43,7 +43,11 @@ groups:
 CLUSTER = "job, cluster"
 CLUSTER_IN_WORDS = "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}"
 DEFAULT_VALUES = {"names": "$instance", "detail": "weir status says why"}
-SHORT_FORMS = {"value": "{{ $value }}", "duration": "{{ $value | humanizeDuration }}"}
+# The user, the growth and the disk of a topic that floods a disk, as far as they are known. The growth is another metric, so it needs a query.
+FLOODER = ("{{ with $labels.user }}user {{ . }}, {{ end }}"
+           '{{ with printf "weir_flood_growth_bytes_per_second{instance=%q,dir=%q,topic=%q} > 0" $labels.instance $labels.dir $labels.topic | query }}'
+           "{{ . | first | value | humanize }}B/s {{ end }}on {{ $labels.dir }} of {{ $labels.instance }}")
+SHORT_FORMS = {"value": "{{ $value }}", "duration": "{{ $value | humanizeDuration }}", "flooder": FLOODER}
 
 # excuses: {"NO_ALERT": why, …}; values: for the templates of findings.def
 Finding = namedtuple("Finding", "name severity limit text advice alerts excuses")

@@ -28,6 +28,8 @@ request
             OwesEpoch           bool              12+   tag=0x7000
             # weir's own: the follower has the records before this offset on its disk (broker/data/replica/purge_wait.c).
             SyncedOffset        int64             12+   tag=0x7001 default=-1 ignorable
+            # weir's own: the topic floods the follower's disk, which is in its last space (broker/data/replica/floods.h).
+            LacksSpace          bool              12+   tag=0x7002 ignorable
     ForgottenTopicsData         []ForgottenTopic  7+
         Topic                   string            7-12  ignorable entity=topicName
         TopicId                 uuid              13+   ignorable

@@ -132,3 +132,11 @@ response
         Topic               string      0+  entity=topicName
         Partition           int32       0+
         Offset              int64       0+
+    # As struct flood in broker/node/reports.h. Only Brief names the user.
+    Floods                  []Flood     0+  tag=41
+        Dir                 string      0+
+        Topic               string      0+  entity=topicName
+        User                string      0+
+        BytesPerSecond      int64       0+
+        SecondsLeft         int64       0+
+        IsRefused           bool        0+

@@ -505,13 +505,17 @@ static const struct NodeStatusResponse *status_read(struct tool *t, const struct
 /* Reads the voters and the moves, which only the active controller knows, and finds out whether the
  * controllers run weir or Kafka. Without an active controller, a broker holds such requests back until they
  * time out. So a broker of weir's is first asked whether there is one; if not, that broker's status gives the
- * voters' ids. */
+ * voters' ids. Only that broker's word proves that no controller is active, and a timeout doesn't. */
 static void controller_read(struct tool *t, struct view *v)
 {
     const struct NodeStatusResponse *status = status_read(t, v);
 
-    if (!status || !status->lacks_quorum)
+    if (!status || !status->lacks_quorum) {
         (void)voters_read(t, client_any(), v);
+        if (v->controller < 0 && status) /* the broker may have given up on the controller meanwhile */
+            status = status_read(t, v);
+        v->is_controller_unknown = v->controller < 0 && !(status && status->lacks_quorum);
+    }
     if (v->controller >= 0) {
         (void)moves_read(t, client_any(), v);
         if (status && status->follows_kafka) /* weir may have taken over while the requests were held back */

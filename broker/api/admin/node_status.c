@@ -58,6 +58,16 @@ static void hide_forbidden_logs(const struct request *r, struct NodeStatusRespon
     out->leaderless_logs.n = n;
 }
 
+static void hide_forbidden_floods(const struct request *r, struct NodeStatusResponse *out)
+{
+    int n = 0;
+
+    each (flood, out->floods)
+        if (may(r, OP_DESCRIBE, RES_TOPIC, flood->topic))
+            out->floods.v[n++] = *flood;
+    out->floods.n = n;
+}
+
 static void respond_with_report(struct msg *call)
 {
     struct status_call *c = container_of(call, struct status_call, call);
@@ -68,6 +78,8 @@ static void respond_with_report(struct msg *call)
         hide_forbidden_late_groups(r, &c->report.out);
     }
     hide_forbidden_logs(r, &c->report.out);
+    if (c->report.in->brief)
+        hide_forbidden_floods(r, &c->report.out);
     *(struct NodeStatusResponse *)r->out = c->report.out;
     arena_take(&r->arena, &c->report.arena);
     request_respond(r);

@@ -5,6 +5,7 @@
  * sent only if consumers may depend on it. */
 #include "broker/api/handlers.h"
 #include "broker/api/records/fetch_part.h"
+#include "broker/data/replica/floods.h"
 #include "broker/data/replica/repair/repair.h"
 #include "broker/data/storage/throttle.h"
 #include "broker/node/lost_brokers.h"
@@ -181,6 +182,7 @@ static enum err follower_read(const struct fetch_read *read)
     if (err || !follower)
         return E_NOT_LEADER_OR_FOLLOWER;
     exchange_copied_offsets(read, follower);
+    partition_note_follower_space(p, reader->replica, part->lacks_space);
     part->hw = partition_hw(p);
     part->last_stable = partition_last_stable(p);
     part->has_reached_epoch = part->owes_epoch && rep->in_isr && part->offset >= rep->epoch_start;

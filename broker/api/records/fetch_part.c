@@ -31,6 +31,7 @@ void fetch_part_ask(struct fetch_part *part, const struct FetchRequest_FetchPart
     part->own_start = in->log_start_offset;
     part->synced = in->synced_offset;
     part->known_hw = in->high_watermark;
+    part->lacks_space = in->lacks_space;
     part->owes_epoch = in->owes_epoch;
 }
 

@@ -39,6 +39,7 @@ struct fetch_part {
     /* The offset up to which the follower has synced its log to its disk; -1 if the request doesn't say. */
     int64_t synced;
     int64_t known_hw; /* the high watermark that the follower knows; INT64_MAX if the request doesn't say */
+    bool lacks_space; /* true if the follower's disk has no room for this topic (replica/floods.h) */
     /* True if the follower hasn't stored the leader's epoch on its disk yet. Until it has, its fetch offset
      * doesn't count as an acknowledgement of records. */
     bool owes_epoch;

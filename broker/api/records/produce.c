@@ -28,6 +28,7 @@
 #include "broker/api/records/new_leaders.h"
 #include "broker/api/records/produce_batches.h"
 #include "broker/api/topic_rules.h"
+#include "broker/data/replica/floods.h"
 #include "broker/data/replica/partitions.h"
 #include "broker/data/replica/restoring.h"
 #include "broker/request/load.h"
@@ -50,6 +51,8 @@ struct produce_part {
     /* The epoch in which the batch was appended, or a later epoch if this broker has led ever since. */
     int32_t leader_epoch;
     bool must_flush;
+    int32_t broker_without_room; /* valid if `lacks_room` is set */
+    bool lacks_room; /* the batch was refused because its topic floods a disk (replica/floods.h) */
     struct hw_wait hw;
     struct shard *shard;
     struct produce_part *next; /* in produce.not_led */
@@ -88,6 +91,7 @@ struct produce {
     int32_t timeout_ms;
     int64_t now_ms;
     int32_t node_id;
+    struct account *user;
     enum err refused; /* an error for the whole request */
     bool failed;
     struct produce_part *not_led; /* partitions that another broker leads */
@@ -282,6 +286,7 @@ void produce(struct request *r)
     s->timeout_ms = in->timeout_ms;
     s->now_ms = io_wall_ms(r->net->node->io);
     s->node_id = r->net->node->id;
+    s->user = request_account(r);
     sc->state = s;
     sc->shard_state_bytes = sizeof(struct produce_shard);
     request_use_quota(r, QUOTA_PRODUCE, (int64_t)r->frame.len);
@@ -328,6 +333,14 @@ static void note_back_pressure(struct produce_shard *state, const struct partiti
     state->pause_ms = max(state->pause_ms, partition_pause_ms(p, state->appended));
 }
 
+/* A topic that floods a disk gets the error of a full disk, which all clients retry. */
+static enum err check_room(struct produce_part *part, const struct partition *p, struct slice batch)
+{
+    part->broker_without_room = partition_broker_without_room(p, batch);
+    part->lacks_room = part->broker_without_room >= 0;
+    return part->lacks_room ? E_FULL : E_OK;
+}
+
 /* Appends a batch to its partition's log, and fills in the partition's response. */
 static void part_append(struct shard *shard, struct produce_part *part)
 {
@@ -346,6 +359,8 @@ static void part_append(struct shard *shard, struct produce_part *part)
     if (!err)
         err = registry_admit_produce(shard->owner, &part->item.id);
     if (!err)
+        err = check_room(part, p, a.bytes);
+    if (!err)
         err = partition_append(ps, p, &a);
     part->item.err = err;
     if (is_open)
@@ -353,6 +368,7 @@ static void part_append(struct shard *shard, struct produce_part *part)
     if (err)
         return;
     note_back_pressure(state, p, a.bytes.len);
+    partition_note_writer(p, s->user, a.bytes.len);
     part->must_flush = a.flush_due;
     state->must_flush |= part->must_flush;
     part->last_offset = a.last_offset;
@@ -560,6 +576,16 @@ static void explain_refusals(const struct request *r)
         "this batch yet; nothing was written, so send it again");
 }
 
+static void explain_lack_of_room(struct request *r, struct produce_part *p)
+{
+    p->out->error_message = SLICE(
+        arena_printf(&r->arena,
+                     "a disk of broker %d is almost full, and this topic has caused most of its recent "
+                     "growth; the topic is "
+                     "refused until that disk has room again, so lower the topic's retention, or add space",
+                     p->broker_without_room));
+}
+
 static void respond_to_produce(struct scatter *sc)
 {
     struct request *r = sc->request;
@@ -571,6 +597,9 @@ static void respond_to_produce(struct scatter *sc)
     scatter_each (it, sc)
         if (it->err) {
             struct produce_part *p = container_of(it, struct produce_part, item);
+
+            if (p->lacks_room)
+                explain_lack_of_room(r, p);
             part_fail(s, p, p->transaction ? verification_error(r, p) : it->err);
         }
     scatter_each_shard (shard, sc) {

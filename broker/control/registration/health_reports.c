@@ -18,6 +18,7 @@ struct health_reports {
     VECTOR(struct unreachable_leader) leaders;
     int8_t cut_wait; /* from the last response to a heartbeat */
     VECTOR(struct set_aside_report) set_aside;
+    VECTOR(struct flood) floods;
     struct map damaged;    /* partition id → struct damage_report, oldest first */
     struct map unverified; /* likewise */
     struct map offline;    /* partition_id → struct offline_report */
@@ -104,6 +105,16 @@ static void note_set_aside(struct health_reports *a, const struct set_aside_repo
     a->set_aside.v[i] = *now;
 }
 
+static void set_floods(struct health_reports *a, struct flood_report *now)
+{
+    for (int i = a->floods.n - 1; i >= 0; i--)
+        if (a->floods.v[i].dir == now->dir)
+            vector_remove(&a->floods, i, 1);
+    each (flood, now->floods)
+        *vector_add(a->heap, &a->floods) = *flood;
+    vector_drop(a->heap, &now->floods);
+}
+
 /* Adds the replica to the list or updates its entry if it `belongs` there, and otherwise removes it. */
 static void list_replica(struct health_reports *a, struct map *list, const struct damage_report *now,
                          bool belongs)
@@ -176,6 +187,10 @@ static void report_receive(struct msg *msg)
         break;
     case ABOUT_SET_ASIDE:
         note_set_aside(a, &r->set_aside);
+        is_urgent = false;
+        break;
+    case ABOUT_FLOODS:
+        set_floods(a, &r->floods);
         is_urgent = false;
         break;
     case ABOUT_WAIT:
@@ -273,6 +288,7 @@ void health_reports_fill(const struct health_reports *a, struct arena *arena,
 struct health_summary health_reports_summary(const struct health_reports *a, struct arena *arena)
 {
     struct directory_health *dirs = arena_array(arena, struct directory_health, a->directories.n);
+    struct flood *floods = arena_array(arena, struct flood, a->floods.n);
     const char *set_aside = "";
     VECTOR(struct slice) offline = {0};
 
@@ -283,11 +299,14 @@ struct health_summary health_reports_summary(const struct health_reports *a, str
         set_aside = arena_printf(arena, "%s%s", set_aside, report->partitions);
     for (int i = 0; i < a->directories.n; i++)
         dirs[i] = a->directories.v[i];
+    for (int i = 0; i < a->floods.n; i++)
+        floods[i] = a->floods.v[i];
     return (struct health_summary){.dirs = dirs,
                                    .n_dirs = a->directories.n,
                                    .offline_replicas = offline.v,
                                    .n_offline_replicas = offline.n,
                                    .set_aside = SLICE(set_aside),
+                                   .floods = {floods, a->floods.n},
                                    .unreachable_leaders = {copy_leader_ids(a, arena), a->leaders.n},
                                    .cut_wait = a->cut_wait};
 }
@@ -328,6 +347,7 @@ void health_reports_drop(struct health_reports *a)
     each (report, a->set_aside)
         heap_free(a->heap, report->partitions);
     vector_drop(a->heap, &a->set_aside);
+    vector_drop(a->heap, &a->floods);
     map_each (struct offline_report, r, &a->offline)
         free_offline(a, r);
     map_drop(&a->offline);

@@ -42,6 +42,10 @@ struct health_summary {
      * they saved those records in a separate file before truncating them (log/set_aside.h). A slash follows
      * each name. */
     struct slice set_aside;
+    struct {
+        const struct flood *v;
+        int n;
+    } floods;
     struct ids unreachable_leaders;
     /* Why the controller doesn't act on these yet: an enum cut_wait (metadata/broker_health.h). */
     int8_t cut_wait;

@@ -5,6 +5,7 @@
  *
  * The pool does the flush (storage/flush.h). replication.h decides how far the high watermark rises. */
 #include "broker/data/replica/partitions_internal.h"
+#include "broker/data/storage/flood_watch.h"
 #include "broker/data/storage/write_back.h"
 #include "log/manifest.h"
 
@@ -140,6 +141,7 @@ enum err partition_append(struct partitions *ps, struct partition *p, struct log
     if (!a->duplicate) {
         transaction_gate_appended(ps, p, a);
         move_count_traffic(p, a->bytes.len);
+        open_log_count_append(p->open, a->bytes.len, false);
         p->commit.received.bytes += a->bytes.len;
         p->commit.received.records += (uint64_t)(a->last_offset - a->base_offset + 1);
     }

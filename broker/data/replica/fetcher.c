@@ -470,6 +470,7 @@ static void fill_partition(struct fetch_stream *s, struct partition *p,
     out->partition_max_bytes = (int32_t)config_int(s->ps->owner->config, C_replica_fetch_max_bytes);
     out->high_watermark = p->rep.hw;
     out->synced_offset = log_synced(p->log);
+    out->lacks_space = follower_lacks_space(p);
     out->owes_epoch = partition_owes_epoch(p, p->rep.leader_epoch);
     s->batch_max = max(s->batch_max, log_settings(p->log)->max_message_bytes);
 }
@@ -900,11 +901,11 @@ void fetchers_update(struct fetchers *f, struct partition *p)
     resume_fetching(p);
 }
 
-void fetchers_report_sync(struct partition *p)
+void fetchers_report_state(struct partition *p)
 {
     struct fetch_stream *s = p->following.stream;
 
-    if (s && s->kind == STREAM_STEADY && !p->following.job && log_settings(p->log)->cleanup_compact)
+    if (s && s->kind == STREAM_STEADY && !p->following.job)
         move_to_end(&s->changed, p);
 }
 

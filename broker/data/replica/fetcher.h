@@ -75,8 +75,8 @@ struct fetchers *fetchers_new(struct partitions *ps);
  * leader or leader epoch has changed. */
 void fetchers_update(struct fetchers *f, struct partition *p);
 /* Puts the partition into the next Fetch request even if it has nothing new, so that the leader learns how
- * far this replica has synced its compacted log. */
-void fetchers_report_sync(struct partition *p);
+ * far this replica has synced its log, and whether its disk has room. */
+void fetchers_report_state(struct partition *p);
 /* Returns true if the partition isn't fetched, if its leader is unreachable, if the leader has refused the
  * partition, or if the last two requests have failed. A request that this broker has cancelled itself isn't a failure. */
 bool fetchers_is_failing(const struct partition *p);

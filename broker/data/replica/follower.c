@@ -1,6 +1,7 @@
 #include "base/cover.h"
 #include "broker/data/replica/leader_batches.h"
 #include "broker/data/replica/partitions_internal.h"
+#include "broker/data/storage/flood_watch.h"
 #include "broker/data/storage/write_back.h"
 #include "broker/peer/channel.h"
 #include "log/clean/purges.h"
@@ -67,6 +68,11 @@ int64_t follower_copied_below(const struct partition *p)
 bool follower_lags(const struct partition *p)
 {
     return p->follower.lags;
+}
+
+bool follower_lacks_space(const struct partition *p)
+{
+    return open_log_lacks_space(p->open);
 }
 
 /* Returns true if the replica's next fetch may bring it into the ISR during a reassignment. That can end the
@@ -243,6 +249,7 @@ static enum err append_records(struct partitions *ps, struct partition *p,
     if (a.base_offset >= 0) {
         ps->follower.replicated_bytes += a.bytes.len;
         move_count_traffic(p, a.bytes.len);
+        open_log_count_append(p->open, a.bytes.len, !p->rep.in_isr);
         store_appended(ps->store, p->open);
     }
     if (err == E_CORRUPT_MESSAGE)

@@ -52,6 +52,8 @@ struct follow_replica follower_describe(const struct partitions *ps, const struc
 int64_t follower_copied_below(const struct partition *p);
 /* Returns false if the leader's last response showed that this replica has all committed records. */
 bool follower_lags(const struct partition *p);
+/* Returns true if the leader should refuse the topic's producers because of this replica's disk (floods.h). */
+bool follower_lacks_space(const struct partition *p);
 
 /* Applies the leader's Fetch response `in` to the follower's log: appends or truncates, and updates the high
  * watermark. The Fetch must have asked for the offset follower_fetch_offset(). If a step has to wait, for

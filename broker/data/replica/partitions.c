@@ -20,11 +20,18 @@ static void read_throttle_settings(const struct partitions *ps, struct partition
         setting_names_replica(settings, T_follower_replication_throttled_replicas, p->id.index, self);
 }
 
+/* Only the leader of a compacted log needs to know how far its followers have synced (purge_wait.c). */
+static void report_sync(struct partition *p)
+{
+    if (log_settings(p->log)->cleanup_compact)
+        fetchers_report_state(p);
+}
+
 void partition_configure(struct partitions *ps, struct partition *p, struct slice topic)
 {
     read_throttle_settings(ps, p, topic);
     store_configure(ps->store, p->open);
-    fetchers_report_sync(p);
+    report_sync(p);
 }
 
 /* Tells a log that was just loaded what the broker knows of its history, which decides how far a log without
@@ -201,12 +208,13 @@ static int64_t retention_end(struct partition *p)
 static void on_log_replaced(struct partition *p)
 {
     p->log = open_log_current(p->open);
+    fetchers_report_state(p); /* the new directory may have room */
 }
 
 static void on_log_synced(struct serving_loop *owner, struct partition *p)
 {
     partition_advance_hw(owner->partitions, p);
-    fetchers_report_sync(p);
+    report_sync(p);
     watchers_wake_all(p);
     hooks_tell(owner->partitions, on_health_changed, p, false);
     hooks_tell(owner->partitions, on_settled, p);
@@ -241,6 +249,7 @@ static const struct store_ops STORE_OPS = {.loaded = on_loaded,
                                            .slowest_copy = partition_slowest_copy,
                                            .retention_end = retention_end,
                                            .log_replaced = on_log_replaced,
+                                           .space_changed = fetchers_report_state,
                                            .log_synced = on_log_synced,
                                            .log_damaged = on_log_damaged,
                                            .log_failed = on_log_failed,

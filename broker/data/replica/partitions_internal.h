@@ -153,6 +153,12 @@ struct partition_move {
     struct traffic_meter meter;
 };
 
+struct partition_flood {
+    /* ---- floods.c's own ---- */
+    int32_t follower; /* a follower whose disk has no room for this topic */
+    int64_t until_ms; /* for how long that follower's report counts; 0 if there is no such follower */
+};
+
 struct partition_purge_wait {
     /* ---- purge_wait.c's own ---- */
     int64_t backup_end;
@@ -212,6 +218,7 @@ struct partition {
     struct partition_gate gate;
     struct partition_follower follower;
     struct partition_move move;
+    struct partition_flood flood;
     struct partition_purge_wait purge_wait;
     struct following following; /* the state of fetching this partition from its leader (fetcher.c) */
 

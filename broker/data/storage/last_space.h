@@ -1,5 +1,5 @@
 /* The size of a disk's "last space": the free bytes that are closed to the topics that have caused most of
- * the disk's recent growth. */
+ * the disk's recent growth (disk_growth.h). */
 #pragma once
 #include "base/words.h"
 #include <stdint.h>

@@ -1,14 +1,17 @@
 #include "broker/data/storage/log_storage.h"
+#include "broker/data/storage/flood_watch.h"
 #include "broker/data/storage/store_internal.h"
 
 struct log_storage {
     struct node *node;
+    struct loop *control;
     struct log_dirs *dirs;
     struct pool_queue *queues;       /* DIR_WORK_KINDS for each directory */
     struct shared_backlog *backlogs; /* one for each directory */
     struct checkpointer *checkpointer;
     struct epoch_writer *epoch_writer;
     struct dir_watch *watch;
+    struct flood_watch *flood_watch;
     struct set_aside_files *set_aside;
     struct kept_logs *kept;
     int64_t previous_epoch; /* see log_storage_previous_epoch() */
@@ -61,11 +64,13 @@ enum err log_storage_new(struct node *node, struct loop *control, struct log_dir
     struct log_storage *s = heap_alloc(node->heap, sizeof(*s));
 
     s->node = node;
+    s->control = control;
     s->dirs = dirs;
     s->epoch_writer = epoch_writer;
     s->queues = queues_new(node, dirs->n);
     s->backlogs = shared_backlogs_new(node->heap, dirs->n);
     s->watch = dir_watch_new(node, control, dirs, s->queues, epoch_writer);
+    s->flood_watch = flood_watch_new(node, control, dirs);
     s->set_aside = set_aside_files_new(node, dirs, s->queues);
     s->kept = kept_logs_new(node, dirs, s->queues);
     s->previous_epoch = log_dirs_kept_epoch(dirs, image_broker(image, node->id));
@@ -78,6 +83,7 @@ void log_storage_add_loop(struct log_storage *s, struct serving_loop *owner)
 {
     owner->store = store_new(s, owner, s->dirs, s->queues);
     owner->store->watch = s->watch;
+    owner->store->flood_watch = s->flood_watch;
     owner->store->epoch_writer = s->epoch_writer;
     owner->store->set_aside = s->set_aside;
     owner->store->kept = s->kept;
@@ -94,6 +100,7 @@ void log_storage_find_partitions(struct log_storage *s, const struct image *imag
 
         st->checkpointer = s->checkpointer;
         scrubber_load(st->scrubber);
+        flood_watch_mark_found(s->flood_watch, st);
     }
 }
 
@@ -130,6 +137,7 @@ void log_storage_registered(struct log_storage *s)
     s->registered = true;
     recovery_count_down(s);
     dir_watch_start(s->watch);
+    flood_watch_start(s->flood_watch);
 }
 
 /* ---- recovery after a power cut ---- */
@@ -190,7 +198,11 @@ int log_storage_unscanned(const struct log_storage *s)
 
 void log_storage_stop_watching(struct log_storage *s, struct msg *call)
 {
-    dir_watch_stop(s->watch, call);
+    struct call_group *g = call_group_new(s->node->heap, s->control, call);
+
+    dir_watch_stop(s->watch, call_group_add(g, NULL));
+    flood_watch_stop(s->flood_watch, call_group_add(g, NULL));
+    call_group_close(g);
 }
 
 void log_storage_stop(struct serving_loop *owner, struct msg *call)
@@ -251,6 +263,7 @@ void log_storage_drop(struct log_storage *s)
         store_drop(s->node->serving->v[i]->store);
     checkpointer_drop(s->checkpointer);
     epoch_writer_drop(s->epoch_writer);
+    flood_watch_drop(s->flood_watch);
     dir_watch_drop(s->watch);
     set_aside_files_drop(s->set_aside);
     kept_logs_drop(s->kept);

@@ -7,7 +7,7 @@
  *     log_storage_find_partitions()  control     lists the directories, and reads the checkpoint files
  *     log_storage_start_on_loop()    each loop   begins maintenance; after a power cut, scans every partition
  *     log_storage_registered()       control     begins to check whether directories are full or hang
- *                                                (dir_watch.h)
+ *                                                (dir_watch.h), and which topics flood them (flood_watch.h)
  *     log_storage_stop_watching()    control     ends these checks
  *     log_storage_stop()             each loop   ends loads, maintenance and checkpoints; the replicas close
  *                                                their logs next

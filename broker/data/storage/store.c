@@ -520,6 +520,7 @@ void store_replace_log(struct store *st, struct open_log *o, struct log *copy, i
     st->dirs[dir].n_partitions++;
     s->dir = dir;
     s->recovery_point = INT64_MAX; /* that directory's checkpoint may have a row of an earlier copy */
+    s->floods = false;
     st->dirty = true;
     cleaner_track_log(st->cleaner, o);
     st->ops->log_replaced(o->user);

@@ -48,6 +48,8 @@ struct store_ops {
     int64_t (*retention_end)(struct partition *p);
     /* Called when a move has replaced the log by its copy in another directory. */
     void (*log_replaced)(struct partition *p);
+    /* Called when the result of open_log_lacks_space() may have changed (flood_watch.h). */
+    void (*space_changed)(struct partition *p);
     /* Called when the log was synced, scanned, or changed by a job in the thread pool. */
     void (*log_synced)(struct serving_loop *owner, struct partition *p);
     /* Called when more damaged records were found in the log (see log_env_config.damaged). */

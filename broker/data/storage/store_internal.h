@@ -9,6 +9,7 @@
 #include "broker/data/storage/cleaner.h"
 #include "broker/data/storage/dir_watch.h"
 #include "broker/data/storage/directory_moves.h"
+#include "broker/data/storage/disk_growth.h"
 #include "broker/data/storage/epoch_writer.h"
 #include "broker/data/storage/flush.h"
 #include "broker/data/storage/kept_logs.h"
@@ -63,6 +64,7 @@ struct stored_partition {
     bool fresh;
     bool closed;            /* true if store_close() has closed the log */
     bool retention_due;     /* true if maintenance.c waits for the log to be loaded, to apply retention */
+    bool floods;            /* true if the topic floods the partition's disk; flood_watch.c changes it */
     int64_t recovery_point; /* while the log is open, the recovery point that the checkpoint file has */
     int64_t start;          /* while the log is open, the log start offset that the checkpoint file has */
     int64_t hw;
@@ -115,6 +117,10 @@ struct open_log {
     struct log_changes changes;
     /* The log's move to another directory, or NULL; directory_moves.c changes it. */
     struct directory_move *move;
+    /* flood_watch.c changes these three fields. */
+    struct log_growth growth;
+    struct account *writer; /* the user who has recently written most to the log; may be NULL */
+    int64_t writer_lead;    /* by how many bytes that user is ahead of all others */
 };
 
 /* A call that works on several logs returns only its first error, `first`. Returns the error that applies to
@@ -132,9 +138,10 @@ struct named_dir {
 
 struct store {
     struct log_storage *storage;
-    /* `watch`, `checkpointer`, `epoch_writer`, `set_aside` and `kept` are shared by the whole node;
+    /* `watch`, `flood_watch`, `checkpointer`, `epoch_writer`, `set_aside` and `kept` are shared by the whole node;
      * log_storage.c sets these fields. */
     struct dir_watch *watch;
+    struct flood_watch *flood_watch;
     struct checkpointer *checkpointer;
     struct epoch_writer *epoch_writer;
     struct set_aside_files *set_aside;

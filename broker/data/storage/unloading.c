@@ -8,6 +8,7 @@
  *    directory, and a power cut never brings the old directory back in place of the new one.
  * 3. A directory that outlives its partition, because of an error or a crash, is recognized by its topic id
  *    (loading.c). */
+#include "base/fairness/account.h"
 #include "base/whole_file.h"
 #include "broker/data/storage/store_internal.h"
 #include "log/dir/kept.h"
@@ -463,6 +464,7 @@ static void end_unload(struct unload *u)
     flush_forget(o);
     write_back_forget(o);
     log_abandon(o->log);
+    account_unref(o->writer);
     heap_free(st->heap, o->own_config);
     heap_free(st->heap, o);
     heap_free(st->heap, u);

@@ -99,6 +99,7 @@ static void without_ours(const struct proto_type *t, void *msg)
             for (int k = 0; k < r->topics.v[i].partitions.n; k++) {
                 r->topics.v[i].partitions.v[k].owes_epoch = false;
                 r->topics.v[i].partitions.v[k].synced_offset = -1;
+                r->topics.v[i].partitions.v[k].lacks_space = false;
             }
     }
     if (t == &FetchResponse_type) {

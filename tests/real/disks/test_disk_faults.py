@@ -15,6 +15,7 @@ from real.single_records import fetch, large_value, produce, read_values
 CORRUPT_MESSAGE, KAFKA_STORAGE_ERROR = 2, 56
 RETRIABLE = {5, 6, 7, KAFKA_STORAGE_ERROR}  # LEADER_NOT_AVAILABLE, NOT_LEADER_OR_FOLLOWER, REQUEST_TIMED_OUT
 SMALL_SEGMENTS = "log.segment.bytes=1048576"
+MAY_FILL = "log.flood.protection.enable=false"  # otherwise one topic is refused before its disk is full
 
 
 def produce_until_full(node, topic, first_offset=0):
@@ -41,7 +42,7 @@ def test_full_log_directory(tmp_path):
     """On a full disk, the node rejects records with a retriable error, still serves consumers, and recovers when space is freed. A restart
     on a full disk loses nothing."""
     with Tmpfs(tmp_path / "disk", 12) as disk:
-        node = Node(tmp_path, [f"log.dirs={disk.path}/data", f"metadata.log.dir={tmp_path}/data", SMALL_SEGMENTS]).start()
+        node = Node(tmp_path, [f"log.dirs={disk.path}/data", f"metadata.log.dir={tmp_path}/data", SMALL_SEGMENTS, MAY_FILL]).start()
         clients.create_topic(node, "full", 3)
         acked = produce_until_full(node, "full")
         assert read_values(node, "full") == acked
@@ -71,7 +72,7 @@ def test_full_log_directory(tmp_path):
 def test_full_disk_with_the_metadata_log(tmp_path):
     """If the only disk is full, the node serves consumers and metadata requests. Everything continues when there is space."""
     with Tmpfs(tmp_path / "data", 12) as disk:
-        node = Node(tmp_path, [SMALL_SEGMENTS]).start()
+        node = Node(tmp_path, [SMALL_SEGMENTS, MAY_FILL]).start()
         clients.create_topic(node, "full", 3)
         acked = produce_until_full(node, "full")
         time.sleep(3)  # The disk stays full during a heartbeat and other periodic work, which have no visible effect.
@@ -93,7 +94,7 @@ def test_start_on_a_disk_without_a_free_byte(tmp_path):
     """Records and another program's file fill the only disk. The node starts by using its reserved space, and deleting a topic frees
     space."""
     with Tmpfs(tmp_path / "data", 16) as disk:
-        node = Node(tmp_path, [SMALL_SEGMENTS]).start()
+        node = Node(tmp_path, [SMALL_SEGMENTS, MAY_FILL]).start()
         for topic in ("big", "small"):
             clients.create_topic(node, topic, 3)
         acked = produce_until_full(node, "big")

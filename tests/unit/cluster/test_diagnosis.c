@@ -85,6 +85,40 @@ static void no_controller(struct world *w)
 {
     w->view.controller = -1;
 }
+static void controller_unknown(struct world *w)
+{
+    w->view.controller = -1;
+    w->view.is_controller_unknown = true;
+}
+/* Broker 1 leads the topic, and knows its user. The disk of broker 2, a follower, is the first to fill. */
+static void flood(struct world *w, int64_t seconds_left, bool is_refused)
+{
+    struct NodeStatusResponse_Flood *v = arena_array(&w->arena, *v, 2);
+
+    v[0] = (struct NodeStatusResponse_Flood){
+        .dir = SLICE("/d"), .topic = SLICE("t"), .user = SLICE("bob"), .seconds_left = 99999};
+    v[1] = (struct NodeStatusResponse_Flood){.dir = SLICE("/d"),
+                                             .topic = SLICE("t"),
+                                             .bytes_per_second = 12000000,
+                                             .seconds_left = seconds_left,
+                                             .is_refused = is_refused};
+    for (int i = 0; i < 2; i++) {
+        w->brokers[i].floods = &v[i];
+        w->brokers[i].n_floods = 1;
+    }
+}
+static void topic_grows_slowly(struct world *w)
+{
+    flood(w, 7 * 3600, false);
+}
+static void topic_fills_disk(struct world *w)
+{
+    flood(w, 5 * 3600 + 60, false);
+}
+static void topic_refused(struct world *w)
+{
+    flood(w, 100000, true);
+}
 static void voter_down(struct world *w)
 {
     w->voters[2].caught_up_ms = 1;
@@ -372,6 +406,12 @@ static const struct {
     {disk_full, VERDICT_WARNING, "/d of broker 2 (90 %)", "retention"},
     {disk_very_full, VERDICT_CRITICAL, "/d of broker 2 (99 %)", "retention"},
     {no_controller, VERDICT_CRITICAL, "no controller is active", "controller.quorum.voters"},
+    {controller_unknown, VERDICT_CRITICAL, "it is unknown whether one is active", "try again"},
+    {topic_grows_slowly, VERDICT_OK, NULL, NULL},
+    {topic_fills_disk, VERDICT_WARNING, "t (user bob, 12 MB/s on /d of broker 2, full in 5 h 1 min)",
+     "retention"},
+    {topic_refused, VERDICT_CRITICAL, "other topics go on: t (user bob, 12 MB/s on /d of broker 2)",
+     "retention"},
     {voter_down, VERDICT_WARNING, "controller 3 is behind or down", "start controller 3"},
     {broker_unreachable, VERDICT_WARNING, "broker 3 (h:0) can't be reached from here",
      "advertised.listeners"},
@@ -443,6 +483,22 @@ TEST_EACH(diagnosis, reports_each_problem_with_advice, CASES)
     CHECK_EQ(d.n > 0, row->first != NULL);
     CHECK(!row->first || strstr(d.v[0].what, row->first));
     CHECK(!row->first || strstr(d.v[0].next, row->next));
+    heap_drop(w->heap);
+}
+
+/* A controller that hasn't responded in time may work, so no advice leads to `weir quorum recover`. */
+TEST(diagnosis, a_timeout_earns_no_advice_to_recover_the_quorum)
+{
+    struct world *w = world_new();
+
+    controller_unknown(w);
+    w->brokers[2].fenced = true;
+    struct diagnosis d = diagnose(&w->arena, &w->view, "");
+    each (finding, d) {
+        CHECK(!strstr(finding->next, "recover"));
+        each (effect, finding->effects)
+            CHECK(!strstr(effect->what, "no controller is active"));
+    }
     heap_drop(w->heap);
 }
 

@@ -109,6 +109,12 @@ static void await_periodic_work(struct world *w)
     node_run(w->node, 5000);
 }
 
+static void produce_and_await_periodic_work(struct world *w)
+{
+    produce(w);
+    await_periodic_work(w);
+}
+
 /* ---- replication ---- */
 
 static void reassign(struct world *w, int32_t *brokers, int n)
@@ -348,6 +354,7 @@ static const struct work {
     {"C_remote_", make_tiered, tier_and_read, NULL},
     {"_delete_on_disable", make_tiered, try_to_end_tiering, NULL},
     {"_balancer_", begin_balancing, await_periodic_work, "balancer.interval.ms=1000"},
+    {"_flood_", NULL, produce_and_await_periodic_work, NULL},
     {"C_restore_", NULL, ask_for_restore, NULL},
     {"_alter_log_dirs_", add_directory, move_to_other_directory, NULL},
     {"_deletion_protection_", NULL, delete_topic, NULL},

@@ -171,6 +171,7 @@ TEST(monitor, metrics_count_what_clients_did)
 #define FOLLOWER    0
 #define LEADER      0
 #define LOST        0
+#define FLOOD       0
 #define TOPIC       0
 #define GROUP       0
 #define ACTIVITY    0
@@ -235,6 +236,27 @@ TEST(monitor, shows_a_full_directory)
     sim_disk_limit(w->sim, 1, -1);
     node_run(w, 2 * PROBLEM_HOLD_FIRST_MS);
     check_response(w, GET("/metrics"), "HTTP/1.1 200 ", "\nweir_log_dir_full{dir=\"/data/0\"} 0\n");
+    node_world_drop(w);
+}
+
+/* The metrics name a topic that fills a disk, and its user, long before the topic is refused. */
+TEST(monitor, names_a_topic_that_fills_a_disk)
+{
+    const struct node_batch batch = {.producer_id = -1, .n = 1, .fill = 100000};
+    struct node_world *w = node_world_new(1, 1, sets, 3);
+
+    sim_disk_share(w->sim, 1, 40 << 20, 30 << 20);
+    CHECK_EQ(node_topic(w, "a", 1, NULL, 0), 0);
+    for (int i = 0; i < 30; i++)
+        CHECK_EQ(node_produce(w, "a", 0, &batch)->error_code, 0);
+    node_run(w, 3000);
+    check_response(w, GET("/metrics"), "HTTP/1.1 200 ",
+                   "\nweir_flood_time_left_seconds{dir=\"/data/0\",topic=\"a\",user=\"ANONYMOUS\"} ");
+    while (node_produce(w, "a", 0, &batch)->error_code == 0)
+        ;
+    node_run(w, 3000);
+    check_response(w, GET("/metrics"), "HTTP/1.1 200 ",
+                   "\nweir_flood_refused{dir=\"/data/0\",topic=\"a\",user=\"ANONYMOUS\"} 1\n");
     node_world_drop(w);
 }
 

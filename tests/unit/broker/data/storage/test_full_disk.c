@@ -156,6 +156,7 @@ static void fill_with_records(struct node_world *w)
     int16_t code;
     int n = 0;
 
+    CHECK_EQ(node_alter(w, 0, CONFIG_BROKER, "", "log.flood.protection.enable", "false"), 0);
     CHECK_EQ(node_topic(w, "big", 1, durable, 1), 0);
     CHECK_EQ(node_topic(w, "small", 1, NULL, 0), 0);
     sim_disk_limit(w->sim, 1, sim_disk_used(w->sim, 1) + (6 << 20));

@@ -172,25 +172,30 @@ static void skip_existing_offsets(struct commit *c, const void *response)
     }
 }
 
+const char *restore_lost_offsets_text(struct arena *a, const char *group_type, struct slice group,
+                                      struct slice topic, const char *why, struct slice offsets)
+{
+    return arena_printf(
+        a,
+        "The group %.*s hasn't got its offsets back: %s. They were, as PARTITION=OFFSET:%.*s. While the "
+        "group "
+        "has no members, `weir %s-groups --reset-offsets --execute --group %.*s --topic %.*s:PARTITION "
+        "--to-offset OFFSET` sets one.",
+        STR(group), why, STR(offsets), group_type, STR(group), STR(topic));
+}
+
 /* Tells the operator the offsets that a group hasn't got back. Once the topic is open, no restore commits
  * them any more, so the operator has to. The list may be too long for restore_note(). */
 static void note_lost_offsets(struct restore *r, const struct commit *c, const char *why)
 {
-    const struct slice group = c->v->group;
-    const struct slice topic = c->v->topic->wanted.name;
-    struct bytes text = {.heap = r->heap};
+    struct bytes offsets = {.heap = r->heap};
 
-    bytes_printf(&text, "The group %.*s hasn't got its offsets back: %s. They were, as PARTITION=OFFSET:",
-                 STR(group), why);
     each (saved, *c)
-        bytes_printf(&text, " %d=%lld", saved->partition, (long long)saved->offset);
-    bytes_printf(
-        &text,
-        ". While the group has no members, `weir %s-groups --reset-offsets --execute --group %.*s --topic "
-        "%.*s:PARTITION --to-offset OFFSET` sets one.",
-        c->v->is_share ? "share" : "consumer", STR(group), STR(topic));
-    *vector_add(&r->arena, &r->plan.notes) = arena_str(&r->arena, bytes_slice(&text));
-    bytes_drop(&text);
+        bytes_printf(&offsets, " %d=%lld", saved->partition, (long long)saved->offset);
+    *vector_add(&r->arena, &r->plan.notes) =
+        restore_lost_offsets_text(&r->arena, c->v->is_share ? "share" : "consumer", c->v->group,
+                                  c->v->topic->wanted.name, why, bytes_slice(&offsets));
+    bytes_drop(&offsets);
 }
 
 /* Handles a coordinator's lasting refusal. The restore of a whole cluster fails. A single topic comes back

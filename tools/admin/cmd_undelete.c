@@ -6,6 +6,7 @@
 #include "proto/schema/RestoreRecords.h"
 #include "proto/undelete_codes.h"
 #include "tools/admin/deleted_topics.h"
+#include "tools/admin/undelete_offsets.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 
@@ -47,6 +48,7 @@ struct undeletion {
     struct slice name; /* the name that the topic gets */
     int32_t n_partitions;
     enum stage *stages;
+    int64_t *end_offsets; /* of the partitions that have been checked */
     int32_t n_ready;
     const char *obstacle; /* why the first partition that isn't ready has to wait */
     VECTOR(struct open_transaction) transactions;
@@ -73,8 +75,10 @@ void cmd_topics_undelete(struct tool *t)
 
     if (!begin(&u) || !prepare_partitions(&u))
         return;
-    /* The groups get their offsets back here. */
-    if (open_topic(&u))
+    const struct UndeleteOffsetsRequest offsets = {
+        .deleted_topic_id = u.deleted_id, .topic_id = u.id, .end_offsets = {u.end_offsets, u.n_partitions}};
+
+    if (undelete_offsets(t, &offsets, u.name, u.accepts_loss) && open_topic(&u))
         report(&u);
 }
 
@@ -168,6 +172,7 @@ static const struct UndeleteTopicResponse *describe_partitions(struct undeletion
         u->id = out->topics.v->undeleted_id;
         u->n_partitions = out->partitions.n;
         u->stages = arena_array(&u->t->arena, enum stage, u->n_partitions + 1);
+        u->end_offsets = arena_array(&u->t->arena, int64_t, u->n_partitions + 1);
     }
     const bool is_same_topic = out->topics.n > 0 && uuid_eq(out->topics.v->undeleted_id, u->id);
 
@@ -210,6 +215,7 @@ static void check_partition(struct undeletion *u, const struct RestoreRecordsReq
                   "aborted in this topic. It may be committed in other topics",
                   asked->index, (long long)open->producer_id, (long long)open->first_offset);
     }
+    u->end_offsets[asked->index] = found->next_offset;
     u->stages[asked->index] = CHECKED;
 }
 

@@ -22,6 +22,7 @@
 #include "proto/schema/StreamsGroupDescribe.h"
 #include "proto/schema/StreamsGroupHeartbeat.h"
 #include "proto/schema/SyncGroup.h"
+#include "proto/schema/UndeleteOffsets.h"
 
 /* Decides ListGroups, and fills in the error responses of all group APIs. */
 
@@ -199,7 +200,7 @@ static void refuse_delete(struct step_request *r, int16_t code)
     }
 }
 
-/* Puts the error into the response of an API whose `out` is the entry of one group, and not a whole response.
+/* Puts the error into the response of an API whose `out` is one entry, and not a whole response.
  * Returns false for any other API. */
 static bool refuse_entry(struct step_request *r, int16_t code)
 {
@@ -214,6 +215,10 @@ static bool refuse_entry(struct step_request *r, int16_t code)
     if (r->api == API_StreamsGroupDescribe) {
         proto_defaults(&StreamsGroupDescribeResponse_DescribedGroup_type, r->out);
         ((struct StreamsGroupDescribeResponse_DescribedGroup *)r->out)->error_code = code;
+        return true;
+    }
+    if (r->api == API_UndeleteOffsets) {
+        ((struct UndeleteOffsetsResponse_Coordinator *)r->out)->error_code = code;
         return true;
     }
     if (r->api == API_DescribeShareGroupOffsets) {

@@ -101,6 +101,7 @@ struct group_config {
  *     ShareGroupDescribe        `in` is one group's id, a struct slice; `out` is the group's entry in the response
  *     DescribeShareGroupOffsets as ShareGroupDescribe; the entry gets the initialized partitions, without their offsets
  *     AlterShareGroupOffsets DeleteShareGroupOffsets    `out` has an entry for each entry of `in`; entries with an error are skipped
+ *     UndeleteOffsets           `in` is a struct offsets_undeletion; `out` is this partition's entry in the response
  *
  * A LeaveGroup of version 0-2 needs no conversion. The handler leaves out topics that don't exist or that the
  * client may not see, and groups that the client may not use. The handler itself adds the errors for those
@@ -108,6 +109,20 @@ struct group_config {
  *
  * `in` and `client_id` are read during groups_request() only, but `out` may point into `in`. The memory limit
  * of the request's arena also limits the request's records. */
+
+struct offsets_undeletion {
+    struct uuid deleted_id, topic_id; /* the topic's ids before its deletion and now */
+    const int64_t *end_offsets;       /* of the undeleted topic's partitions */
+    int32_t n_end_offsets;
+    size_t max_bytes; /* limits the records of one request, which then has to be repeated */
+};
+
+/* Returns the offset that a group gets back for its old `offset`. If the undeleted partition has lost records,
+ * the offset is lowered, so that the group doesn't skip the records that are written there next. */
+static inline int64_t undeleted_offset(const struct offsets_undeletion *u, int32_t partition, int64_t offset)
+{
+    return partition < u->n_end_offsets ? min(offset, max(u->end_offsets[partition], 0)) : offset;
+}
 
 /* Puts an error of the coordinator, such as COORDINATOR_LOAD_IN_PROGRESS or NOT_COORDINATOR, into the
  * response where Kafka puts it for that API: at the top level, or for each group, topic, partition or member.
@@ -160,6 +175,10 @@ int64_t groups_due(const void *core); /* Returns when groups_tick() next has wor
  * for this topic, but not the offsets for a later topic of the same name. Call it even while the groups are
  * being loaded, because their log may have offsets from before the deletion. */
 void groups_topic_deleted(struct groups *gs, struct slice topic, struct uuid topic_id);
+/* Like groups_topic_deleted(), for a topic that may have been deleted long ago. Offsets without a topic id
+ * stay, because they may belong to a later topic. Call it when the image gains or loses the entry with which
+ * the topic can be undeleted: the topic's saved offsets (saved_offsets.c) go with that entry. */
+void groups_check_deleted_topic(struct groups *gs, struct slice topic, struct uuid topic_id);
 
 /* Tells the coordinator the result of appending the records of its last step (the handling of one request or
  * tick). With E_OK, the records are applied, and the step's responses are final. If the append failed, the

@@ -10,6 +10,7 @@
 #include "broker/services/group/share_hooks.h"
 #include "broker/services/group/topic_search.h"
 #include "config/topic_config.h"
+#include "metadata/kinds/deleted_topics.h"
 #include <strings.h>
 
 enum {
@@ -262,10 +263,21 @@ static void on_topic_changed(void *arg, const struct image_topic *before, const 
         groups_topic_deleted(c->core, before->name, before->id);
 }
 
+static void on_deleted_topic_changed(void *arg, const struct image_deleted_topic *before,
+                                     const struct image_deleted_topic *after)
+{
+    struct group_shared *shared = arg;
+    const struct image_deleted_topic *topic = after ? after : before;
+
+    coordinators_each(c, shared->owner, &group_coordinator)
+        groups_check_deleted_topic(c->core, topic->name, topic->id);
+}
+
 static void on_new_image(void *arg, const struct published *old, const struct published *now)
 {
     struct group_shared *shared = arg;
-    struct image_diff ops = {.topic = on_topic_changed, .arg = shared};
+    struct image_diff ops = {
+        .topic = on_topic_changed, .deleted_topic = on_deleted_topic_changed, .arg = shared};
     struct group_config config = read_group_config(shared);
 
     coordinators_each(c, shared->owner, &group_coordinator)

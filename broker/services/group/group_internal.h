@@ -81,6 +81,9 @@ struct groups {
     /* Deleted topics whose committed offsets are still to be deleted (struct deleted_topic.link). */
     struct list deleted_topics;
     int64_t deletion_due; /* when the next batch of a deleted topic's offsets may be deleted */
+    /* The saved offsets of deleted topics (saved_offsets.c); NULL until the first one is saved. */
+    struct groups *saved;
+    bool is_unlisted; /* true in `saved`, whose groups take no room in a ListGroups response */
     bool loaded;
     /* Work of the last request or tick that groups_appended() finishes once the records are appended. */
     struct unfinished unfinished;
@@ -189,7 +192,12 @@ void group_respond(struct step *s, struct step_request *r);
 void group_respond_committed(struct step *s, struct step_request *r);
 
 /* Record types of __consumer_offsets. */
-enum { LEGACY_OFFSET_COMMIT_RECORD = 0, OFFSET_COMMIT_RECORD = 1, GROUP_METADATA_RECORD = 2 };
+enum {
+    LEGACY_OFFSET_COMMIT_RECORD = 0,
+    OFFSET_COMMIT_RECORD = 1,
+    GROUP_METADATA_RECORD = 2,
+    SAVED_OFFSET_RECORD = 28672
+};
 /* Adds a record of __consumer_offsets to those that the step appends. With value == NULL, the record is a
  * tombstone. */
 void group_record_add(struct step *s, int16_t type, const void *key, int value_version, const void *value);
@@ -645,9 +653,37 @@ void groups_delete(struct step *s, struct step_request *r);
 /* Deletes some expired offsets, continuing where the previous call ended. Returns true when all groups have
  * been looked at. */
 bool offsets_expire(struct step *s);
-/* Deletes a limited batch of the offsets that groups have committed for a deleted topic. Adds no record if no
- * such offsets are left. */
-void offsets_delete_topic(struct step *s, struct slice topic, struct uuid topic_id);
+/* Saves and deletes a limited batch of the offsets that groups have committed for a deleted topic. Adds no
+ * record if no such offsets are left. With `by_name`, offsets without a topic id count as that topic's. */
+void offsets_delete_topic(struct step *s, struct slice topic, struct uuid topic_id, bool by_name);
+/* Returns true if the step has so many records that it should add no further tombstones. */
+bool step_is_full(const struct step *s);
+
+/* Returns true if an offset with the topic id `have` was committed for another topic of the same name. */
+static inline bool is_other_topic(struct uuid have, struct uuid requested)
+{
+    return !uuid_is_zero(have) && !uuid_is_zero(requested) && !uuid_eq(have, requested);
+}
+
+/* ---- saved_offsets.c ---- */
+
+/* Returns true if the topic can be undeleted, or if it still exists in the coordinator's image, which may be
+ * older than the image with which a request was checked. */
+bool offsets_are_worth_saving(const struct groups *gs, struct uuid topic_id);
+/* Adds the record that saves an offset of `g`, if the offset is worth saving and there is memory to spare. */
+void saved_offsets_record(struct step *s, const struct group *g, struct uuid topic_id, int32_t partition,
+                          int64_t offset, struct slice metadata);
+enum err saved_offsets_replay(struct groups *gs, const struct proto_record *row, struct slice key,
+                              struct slice value, struct slice owner);
+/* Catches up with the topics that were deleted, or ceased to be undeletable, before the coordinator began. */
+void saved_offsets_loaded(struct groups *gs);
+bool saved_offsets_exist(const struct groups *gs, struct uuid topic_id);
+bool group_has_saved_offsets(const struct groups *gs, struct slice group, struct uuid topic_id);
+/* Deletes a limited batch of a topic's saved offsets, unless they are still worth saving. */
+void saved_offsets_delete_topic(struct step *s, struct uuid topic_id);
+/* Deletes a group's saved offsets. `max_bytes` and the result are as in group_record_deletion(). */
+bool saved_offsets_delete_group(struct step *s, struct slice group, size_t max_bytes);
+void saved_offsets_undelete(struct step *s, struct step_request *r);
 
 /* ---- committed.c ---- */
 
@@ -658,6 +694,17 @@ struct topic_offsets {
     struct list same_topic; /* ring of this topic's offsets in all groups; groups.by_topic points into it */
     uint8_t text[];
 };
+
+/* Iterates once around the ring of one topic's offsets in all groups. `first` may be NULL. */
+#define each_in_ring(t, first)                                                                               \
+    for (const struct topic_offsets *first_ = (first), *t = first_; t; t = ring_next(t, first_))
+static inline const struct topic_offsets *ring_next(const struct topic_offsets *t,
+                                                    const struct topic_offsets *first)
+{
+    const struct topic_offsets *next = container_of(t->same_topic.next, struct topic_offsets, same_topic);
+
+    return next == first ? NULL : next;
+}
 
 struct committed {
     uint8_t key[4]; /* the partition's number, big-endian */

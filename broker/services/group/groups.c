@@ -20,11 +20,13 @@ const struct group_type *const group_types[] = {&classic_type, &consumer_type, &
 
 enum { DELETION_RETRY_MS = 1000 /* after the records for a deleted topic couldn't be appended */ };
 
-/* A deleted topic for which some groups may still have committed offsets. */
+/* A deleted topic for which some groups may still have committed offsets, or saved offsets that are due for
+ * deletion. */
 struct deleted_topic {
     struct list link;
     struct uuid id;
     struct slice name;
+    bool by_name; /* see offsets_delete_topic() */
     uint8_t text[];
 };
 
@@ -61,11 +63,16 @@ static struct slice group_id_in_key(struct slice key)
     return key.len < 4 ? SLICE("") : slice_head(slice_of(key.p + 4, key.len - 4), get_be16(key.p + 2));
 }
 
+static bool is_about_an_offset(int16_t record_type)
+{
+    return record_type == OFFSET_COMMIT_RECORD || record_type == SAVED_OFFSET_RECORD;
+}
+
 void group_record_add(struct step *s, int16_t type, const void *key, int value_version, const void *value)
 {
     /* Once the allowance is exceeded, skip offset records, which alone can be much larger than their request.
      * Other records are never skipped, because the step may read them again. */
-    if (type == OFFSET_COMMIT_RECORD && s->fx->records.n > 0 && allowance_exceeded(s->fx->allowance))
+    if (is_about_an_offset(type) && s->fx->records.n > 0 && allowance_exceeded(s->fx->allowance))
         return;
     step_add_record(s->fx, proto_record_find(SLICE(TOPIC), type), key, value_version, value, s->now.wall_ms);
     if (value)
@@ -75,16 +82,27 @@ void group_record_add(struct step *s, int16_t type, const void *key, int value_v
 
 /* ---- Deleted topics ---- */
 
-void groups_topic_deleted(struct groups *gs, struct slice topic, struct uuid topic_id)
+static void queue_deleted_topic(struct groups *gs, struct slice topic, struct uuid topic_id, bool by_name)
 {
     struct deleted_topic *t;
 
-    if (gs->loaded && !map_get(&gs->by_topic, topic))
+    if (gs->loaded && !map_get(&gs->by_topic, topic) && !saved_offsets_exist(gs, topic_id))
         return;
     t = heap_alloc(gs->heap, sizeof(*t) + topic.len);
     t->id = topic_id;
     t->name = slice_of(memcpy(t->text, topic.p, topic.len), topic.len);
+    t->by_name = by_name;
     list_add(&gs->deleted_topics, &t->link);
+}
+
+void groups_topic_deleted(struct groups *gs, struct slice topic, struct uuid topic_id)
+{
+    queue_deleted_topic(gs, topic, topic_id, true);
+}
+
+void groups_check_deleted_topic(struct groups *gs, struct slice topic, struct uuid topic_id)
+{
+    queue_deleted_topic(gs, topic, topic_id, false);
 }
 
 static void deleted_topic_drop(struct groups *gs, struct deleted_topic *t)
@@ -104,7 +122,8 @@ static void delete_next_topic_offsets(struct step *s)
 {
     struct deleted_topic *t = list_first(&s->gs->deleted_topics, struct deleted_topic, link);
 
-    offsets_delete_topic(s, t->name, t->id);
+    offsets_delete_topic(s, t->name, t->id, t->by_name);
+    saved_offsets_delete_topic(s, t->id);
     if (s->fx->records.n == 0)
         deleted_topic_drop(s->gs, t);
     else
@@ -192,16 +211,17 @@ struct group *group_find(const struct groups *gs, struct slice id)
 
 /* Charges the account for the memory that a group takes outside its two heaps, and for the group's entry in a
  * ListGroups response. `sign` is 1 to charge, and -1 to take the charge back. */
-static void charge_entry(struct account *a, const struct group *g, int sign)
+static void charge_entry(const struct groups *gs, struct account *a, const struct group *g, int sign)
 {
     account_charge(a, ACCOUNT_GROUPS, sign * (int64_t)(sizeof(*g) + g->id.len + 2 * ENTRY_BYTES));
-    account_charge(a, ACCOUNT_GROUP_LIST, sign * (int64_t)group_listed_bytes(g->id));
+    if (!gs->is_unlisted)
+        account_charge(a, ACCOUNT_GROUP_LIST, sign * (int64_t)group_listed_bytes(g->id));
 }
 
-static void release_owner(struct group *g)
+static void release_owner(const struct groups *gs, struct group *g)
 {
     if (g->owner)
-        charge_entry(g->owner, g, -1);
+        charge_entry(gs, g->owner, g, -1);
     account_unref(g->owner);
 }
 
@@ -213,10 +233,10 @@ void group_set_owner(struct groups *gs, struct group *g, struct slice name)
         account_unref(owner);
         return;
     }
-    charge_entry(owner, g, 1);
+    charge_entry(gs, owner, g, 1);
     account_charge_heap(owner, ACCOUNT_GROUPS, g->heap);
     account_charge_heap(owner, ACCOUNT_GROUPS, g->offsets_heap);
-    release_owner(g);
+    release_owner(gs, g);
     g->owner = owner;
 }
 
@@ -262,7 +282,7 @@ void group_drop(struct groups *gs, struct group *g)
     map_remove(&gs->by_id, g->id);
     heap_drop(g->heap);
     heap_drop(g->offsets_heap);
-    release_owner(g);
+    release_owner(gs, g);
     heap_free(gs->heap, g->id.p);
     heap_free(gs->heap, g);
 }
@@ -277,6 +297,8 @@ void groups_close(void *core, enum err err, struct step_effects *fx)
             g->type->refuse_waiting(&s, g, err);
         group_drop(gs, g);
     }
+    if (gs->saved)
+        groups_close(gs->saved, err, fx);
     map_drop(&gs->by_id);
     map_drop(&gs->by_topic);
     open_transactions_drop(gs);
@@ -342,6 +364,8 @@ static enum err apply_record(struct groups *gs, int64_t producer_id, struct slic
     arena_reset(&gs->scratch);
     if (err)
         return err == E_UNSUPPORTED_VERSION ? E_OK : err;
+    if (row->type == SAVED_OFFSET_RECORD)
+        return saved_offsets_replay(gs, row, key, value, owner);
     const struct group_type *type = group_type_of_record(row->type);
     if (row->type == OFFSET_COMMIT_RECORD || row->type == LEGACY_OFFSET_COMMIT_RECORD)
         err = replay_offset(gs, producer_id, row, key, value);
@@ -390,6 +414,7 @@ void groups_loaded(void *core, struct step_time now, struct step_effects *fx)
         g->type->loaded(&s, g);
     }
     gs->loaded = true;
+    saved_offsets_loaded(gs);
     gs->check_due = now.ms + gs->config.offsets_retention_check_ms;
 }
 
@@ -418,7 +443,7 @@ void groups_appended(void *core, struct step_effects *fx, enum err err, struct s
     }
     each (r, fx->records) {
         ASSERT(!apply_record(gs, fx->producer.id, r->key, r->value, owner_of_step_record(r), true));
-        if (get_be16(r->key.p) == OFFSET_COMMIT_RECORD)
+        if (is_about_an_offset((int16_t)get_be16(r->key.p)))
             continue;
         struct group *g = group_find(gs, group_id_in_key(r->key));
         note_change(g, now);
@@ -548,6 +573,8 @@ void groups_request(void *core, struct step_request *r, struct step_time now, st
         groups_list_owned(&s, r);
     else if (r->api == API_RemoveOwned)
         groups_remove_owned(&s, r);
+    else if (r->api == API_UndeleteOffsets)
+        saved_offsets_undelete(&s, r);
     else
         DECIDE[r->api](&s, r);
     limits_review(&s, r);

@@ -2,6 +2,7 @@
 #include "base/time.h"
 #include "broker/services/group/group_internal.h"
 #include "broker/services/step/java_hash.h"
+#include "metadata/kinds/deleted_topics.h"
 #include "proto/records/OffsetCommit.h"
 #include "proto/schema/DeleteGroups.h"
 #include "proto/schema/OffsetCommit.h"
@@ -19,6 +20,27 @@ static void record_deletion(struct step *s, const struct group *g, struct slice 
     struct OffsetCommitKey key = {.group = g->id, .topic = topic, .partition = partition};
 
     group_record_add(s, OFFSET_COMMIT_RECORD, &key, 0, NULL);
+}
+
+/* Returns true if an open transaction commits an offset for a later topic of the same name. */
+static bool has_pending_for_other_topic(const struct committed *c, struct uuid topic_id)
+{
+    for (const struct pending *p = c->pending; p; p = p->next)
+        if (is_other_topic(p->commit->topic_id, topic_id))
+            return true;
+    return false;
+}
+
+/* Saves and deletes one offset of a deleted topic. A tombstone also removes the partition's pending offsets,
+ * so nothing happens if one of those is for a later topic with the same name. */
+static void delete_topic_offset(struct step *s, const struct group *g, struct slice topic,
+                                struct uuid topic_id, const struct committed *c)
+{
+    if (has_pending_for_other_topic(c, topic_id))
+        return;
+    if (c->count > 0)
+        saved_offsets_record(s, g, topic_id, committed_partition(c), c->offset, c->metadata);
+    record_deletion(s, g, topic, committed_partition(c));
 }
 
 /* ---- OffsetCommit ---- */
@@ -115,16 +137,36 @@ static int64_t expires_ms(int64_t now_ms, int64_t retention_ms)
     return retention_ms > INT64_MAX - now_ms ? INT64_MAX : now_ms + retention_ms;
 }
 
+/* Saves and deletes the offsets that a commit would overwrite, if those belong to a deleted topic of the same
+ * name. Usually the ticks after the deletion have done that already. */
+static void save_overwritten_offsets(struct step *s, const struct group *g,
+                                     const struct OffsetCommitRequest *in)
+{
+    each (t, in->topics)
+        each (partition, t->partitions) {
+            const struct committed *c = committed_find(g, t->name, partition->partition_index);
+
+            if (c && is_other_topic(c->topic_id, t->topic_id) && offsets_are_worth_saving(s->gs, c->topic_id))
+                delete_topic_offset(s, g, t->name, c->topic_id, c);
+        }
+}
+
 void offsets_commit(struct step *s, struct step_request *r)
 {
     const struct OffsetCommitRequest *in = r->in;
     struct OffsetCommitResponse *out = r->out;
-    enum err err = check_commit(s, group_find(s->gs, in->group_id), r);
+    struct group *g = group_find(s->gs, in->group_id);
+    enum err err = check_commit(s, g, r);
     int64_t expire_ms = expires_ms(s->now.wall_ms, in->retention_time_ms);
 
     if (err) {
         group_refuse(r, err);
         group_respond(s, r);
+        return;
+    }
+    save_overwritten_offsets(s, g, in);
+    if (s->fx->records.n > 0) { /* those records need their own batch, outside the commit's transaction */
+        list_add(&s->fx->again, &r->link);
         return;
     }
     PROTO_ARRAY_NEW(r->arena, OffsetCommitResponse_OffsetCommitResponseTopic, out->topics, in->topics.n);
@@ -133,6 +175,8 @@ void offsets_commit(struct step *s, struct step_request *r)
         struct OffsetCommitResponse_OffsetCommitResponseTopic *to = &out->topics.v[i];
         to->name = from->name;
         to->topic_id = from->topic_id;
+        if (image_deleted_topic(s->gs->image, from->topic_id)) /* the deletion has overtaken this commit */
+            groups_check_deleted_topic(s->gs, from->name, from->topic_id);
         PROTO_ARRAY_NEW(r->arena, OffsetCommitResponse_OffsetCommitResponsePartition, to->partitions,
                         from->partitions.n);
         for (int32_t j = 0; j < from->partitions.n; j++) {
@@ -164,12 +208,6 @@ static void fill_fetched_partition(struct arena *a, const struct committed *c, b
         to->metadata = arena_copy(a, c->metadata);
         to->committed_leader_epoch = c->leader_epoch;
     }
-}
-
-/* True if the offset was committed for an earlier topic of the same name, which has been deleted. */
-static bool is_other_topic(struct uuid have, struct uuid requested)
-{
-    return !uuid_is_zero(have) && !uuid_is_zero(requested) && !uuid_eq(have, requested);
 }
 
 /* Returns the id of the topic that has this name now, or zero. Offsets of earlier topics with the name may
@@ -447,6 +485,8 @@ bool group_record_deletion(struct step *s, const struct group *g, size_t max_byt
 {
     size_t bytes = 0;
 
+    if (!saved_offsets_delete_group(s, g->id, max_bytes))
+        return false;
     map_each (struct topic_offsets, t, &g->topics)
         map_each (struct committed, c, &t->partitions) {
             if (bytes > max_bytes)
@@ -477,9 +517,9 @@ void groups_delete(struct step *s, struct step_request *r)
 
 /* ---- Expired offsets, deleted topics ---- */
 
-static bool is_step_full(const struct step_effects *fx)
+bool step_is_full(const struct step *s)
 {
-    return fx->records.n >= STEP_RECORDS;
+    return s->fx->records.n >= STEP_RECORDS;
 }
 
 /* An offset's own expiry time wins. Otherwise the retention counts from when the group became empty, or from
@@ -511,7 +551,7 @@ static bool expire_group_offsets(struct step *s, const struct group *g)
         map_each (struct committed, c, &t->partitions) {
             const bool is_in_use = has_subscribers || c->pending;
 
-            if (is_in_use || !is_expired(s, &sub, c) || is_step_full(s->fx))
+            if (is_in_use || !is_expired(s, &sub, c) || step_is_full(s))
                 deletes_all = false;
             else
                 record_deletion(s, g, t->name, committed_partition(c));
@@ -531,7 +571,7 @@ bool offsets_expire(struct step *s)
     while ((g = map_next(&s->gs->by_id, &s->gs->check_from))) {
         if (expire_group_offsets(s, g) && g->type->is_empty(g))
             g->type->record_end(s, g);
-        if (is_step_full(s->fx)) {
+        if (step_is_full(s)) {
             s->gs->check_from = from; /* the group may have more expired offsets */
             return false;
         }
@@ -544,33 +584,17 @@ bool offsets_expire(struct step *s)
     return true;
 }
 
-/* Returns true if an open transaction commits an offset for a later topic of the same name. */
-static bool has_pending_for_other_topic(const struct committed *c, struct uuid topic_id)
+void offsets_delete_topic(struct step *s, struct slice topic, struct uuid topic_id, bool by_name)
 {
-    for (const struct pending *p = c->pending; p; p = p->next)
-        if (is_other_topic(p->commit->topic_id, topic_id))
-            return true;
-    return false;
-}
+    each_in_ring(t, map_get(&s->gs->by_topic, topic)) map_each (struct committed, c, &t->partitions)
+    {
+        const struct uuid id = c->count > 0 ? c->topic_id : c->pending->commit->topic_id;
+        /* Spare the offsets of a later topic with the same name. */
+        const bool is_of_topic = by_name ? !is_other_topic(id, topic_id) : uuid_eq(id, topic_id);
 
-void offsets_delete_topic(struct step *s, struct slice topic, struct uuid topic_id)
-{
-    const struct topic_offsets *oldest = map_get(&s->gs->by_topic, topic);
-    const struct topic_offsets *t = oldest;
-
-    if (!t)
-        return;
-    do { /* once around the ring of all groups that have offsets for this name */
-        map_each (struct committed, c, &t->partitions) {
-            /* Spare the offsets of a later topic with the same name. That includes pending offsets, which a
-             * tombstone would remove too. */
-            const struct committed *commit = c->count > 0 ? c : c->pending->commit;
-            if (is_other_topic(commit->topic_id, topic_id) || has_pending_for_other_topic(c, topic_id))
-                continue;
-            if (is_step_full(s->fx))
-                return;
-            record_deletion(s, t->group, topic, committed_partition(c));
-        }
-        t = container_of(t->same_topic.next, struct topic_offsets, same_topic);
-    } while (t != oldest);
+        if (step_is_full(s))
+            return;
+        if (is_of_topic)
+            delete_topic_offset(s, t->group, topic, topic_id, c);
+    }
 }

@@ -16,6 +16,8 @@ void share_describe(struct step *s, struct step_request *r);
 void share_list_partitions(struct step *s, struct step_request *r);
 void share_alter_offsets(struct step *s, struct step_request *r);
 void share_delete_offsets(struct step *s, struct step_request *r);
+/* Does the share groups' part of UndeleteOffsets, and counts them in the response. The caller responds. */
+void share_undelete_offsets(struct step *s, struct step_request *r);
 
 /* ---- the calls to share coordinators that a step has asked for ---- */
 

@@ -64,3 +64,12 @@ bool list_has_room(const struct accounts *all, const struct account *user, enum 
     return g.user.rank == USER_SOLE ||
            growth_fits(g, account_effective_use(user, list, accounts_used(all, list), max), max);
 }
+
+bool owner_has_spare_memory(const struct account *owner, size_t used, size_t max)
+{
+    const struct growth g = {.bytes = min(account_used(owner, ACCOUNT_GROUPS), max / 4),
+                             .is_new = true,
+                             .user = account_growth_user(owner, ACCOUNT_GROUPS)};
+
+    return growth_fits(g, account_effective_use(owner, ACCOUNT_GROUPS, used, max), max);
+}

@@ -48,3 +48,7 @@ static inline size_t listed_bytes(size_t texts)
  * for no limit. */
 bool list_has_room(const struct accounts *all, const struct account *user, enum account_kind list,
                    size_t bytes, size_t request_max);
+/* Returns true if the owner could double its memory for groups, or add a quarter of the limit `max`. Only
+ * then is the owner's state for a deleted topic kept, so that this state causes no refusals. `used` is the
+ * memory of all users' groups. */
+bool owner_has_spare_memory(const struct account *owner, size_t used, size_t max);

@@ -1,5 +1,7 @@
 #include "base/check.h"
 #include "broker/services/share/group/share_internal.h"
+#include "metadata/kinds/deleted_topics.h"
+#include "proto/schema/UndeleteOffsets.h"
 
 /* Keeps track of the partitions for which the share coordinator has a group's state. Each arrow is a record.
  *
@@ -14,8 +16,8 @@
  *         2. Only AlterShareGroupOffsets gives an initialized partition a new state epoch, because that
  *            forgets its acknowledgements.
  * A deletion is repeated until it succeeds; an initialization, as long as a member subscribes to the topic.
- * The share coordinator itself drops the state of a deleted topic. Here, such a topic is left out of the next
- * record. */
+ * The share coordinator itself drops the state of a deleted topic, once the topic can't be undeleted any more.
+ * Here, a deleted topic is left out of the next record. */
 
 enum {
     RETRY_MS = 1000, /* the delay between two checks grows by this much while they find work */
@@ -217,6 +219,20 @@ static void restore_states_if_due(struct step *s, const struct group *g, struct 
     sg->check_due = sg->restore_due;
 }
 
+/* Leaves out the topics that are being undeleted. If the group initialized those, it would begin anew before
+ * share_undelete_offsets() has given it its start offsets. */
+static struct assignment without_closed_topics(const struct step *s, struct assignment partitions)
+{
+    struct assignment topics = topics_of(&s->fx->arena, partitions);
+    struct assignment closed = assignment_alloc(&s->fx->arena, topics.n);
+    struct uuid deleted_id;
+
+    each_value (topic, topics)
+        if (topic_is_being_undeleted(s->gs->image, group_topic_by_id(s->gs, topic.topic_id), &deleted_id))
+            closed.v[closed.n++] = topic;
+    return without(&s->fx->arena, partitions, closed, true);
+}
+
 void share_check(struct step *s, struct group *g)
 {
     const struct modern_group *mg = g->modern;
@@ -236,10 +252,57 @@ void share_check(struct step *s, struct group *g)
     if (sg->retry_ms < RETRY_MS_MAX)
         sg->retry_ms += RETRY_MS;
     sg->check_due = s->now.ms + sg->retry_ms; /* in case the task can't begin */
+    const struct assignment due = without_closed_topics(s, missing);
     if (sg->progress.deleting.n > 0)
         share_begin_deleting(s, g, sg->progress.deleting, NULL);
-    else if (share_may_initialize(s, g->id, missing))
-        initialize_missing(s, g, missing);
+    else if (due.n > 0 && share_may_initialize(s, g->id, due))
+        initialize_missing(s, g, due);
+}
+
+/* ---- Undeleted topics ---- */
+
+static bool had_state_for(const struct step *s, const struct modern_group *mg, struct uuid deleted_id)
+{
+    const struct assignment topics = topics_of(&s->fx->arena, mg->share->progress.initialized);
+
+    return assignment_find(topics, deleted_id, 0) ||
+           group_has_saved_offsets(s->gs, mg->group->id, deleted_id);
+}
+
+static void begin_undeleting(struct step *s, const struct modern_group *mg, struct assignment partitions,
+                             const struct offsets_undeletion *in)
+{
+    struct share_task *task = share_begin_initializing(s, mg->group->id, mg, partitions, mg->epoch, NULL);
+
+    task->deleted_id = in->deleted_id;
+    for (int32_t i = 0; i < partitions.n; i++)
+        task->start_offsets[i] = undeleted_offset(in, partitions.v[i].partition, INT64_MAX);
+}
+
+/* The undeleted topic has no state yet, so even a group with members can get its start offsets. A step begins
+ * only one task, so the client repeats its request until no group remains. */
+void share_undelete_offsets(struct step *s, struct step_request *r)
+{
+    const struct offsets_undeletion *in = r->in;
+    struct UndeleteOffsetsResponse_Coordinator *out = r->out;
+    struct assigned topic = {.topic_id = in->topic_id};
+    const struct assignment all = partitions_of(s, (struct assignment){&topic, 1});
+
+    map_each (const struct group, g, &s->gs->by_id) {
+        const struct modern_group *mg = membership_of(g, &share_type);
+
+        if (!mg || !had_state_for(s, mg, in->deleted_id))
+            continue;
+        const struct assignment missing = without(&s->fx->arena, all, mg->share->progress.initialized, false);
+        if (missing.n == 0) {
+            out->restored++;
+            continue;
+        }
+        out->remaining++;
+        const bool is_busy = mg->share->task || mg->share->progress.deleting.n > 0;
+        if (!is_busy && !s->gs->unfinished.share_task)
+            begin_undeleting(s, mg, missing, in);
+    }
 }
 
 /* ---- The end of a task ---- */

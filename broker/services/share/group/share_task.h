@@ -18,6 +18,9 @@ struct share_task {
     bool deletes;       /* true to delete the partitions' state, false to initialize it */
     /* Initialize only those partitions whose state is missing; Kafka's share coordinator can't do that. */
     bool restores;
+    /* If this isn't zero, the partitions are those of an undeleted topic, which had this id. The caller then
+     * first reads the start offsets from the state of that deleted topic; start_offsets has their upper limits. */
+    struct uuid deleted_id;
     int32_t state_epoch;
     struct assignment partitions;
     /* The start offset for each partition; with -1, share.auto.offset.reset applies. */

@@ -83,6 +83,47 @@ static void on_calls_done(struct share_state_fanout *s)
     coordinator_finish_step(c, now);
 }
 
+static struct share_state_fanout make_calls(struct serving_loop *owner, const struct share_task *task)
+{
+    return (struct share_state_fanout){.owner = owner,
+                                       .user = map_hash(0, task->owner),
+                                       .prepare = prepare_call,
+                                       .result = store_result,
+                                       .done = on_calls_done};
+}
+
+/* For an undeleted topic, the calls above follow these, which read the start offsets of the deleted topic. */
+static struct share_state_call prepare_summary(struct share_state_fanout *s, int32_t i)
+{
+    const struct share_task *task = container_of(s, struct running_task, fanout)->task;
+
+    return (struct share_state_call){.type = SHARE_STATE_SUMMARY,
+                                     .group_id = task->group_id,
+                                     .topic_id = task->deleted_id,
+                                     .partition = task->partitions.v[i].partition};
+}
+
+static void store_summary(struct share_state_fanout *s, int32_t i, const struct share_state_call *call)
+{
+    const struct share_task *task = container_of(s, struct running_task, fanout)->task;
+
+    task->start_offsets[i] = call->err ? -1 : min(task->start_offsets[i], call->start_offset);
+    /* Kafka and weir 0.4.0 keep no state of a deleted topic, so the partition then begins anew. */
+    task->results[i] = call->err == E_UNKNOWN_TOPIC_OR_PARTITION ? E_OK : call->err;
+}
+
+static void on_summaries_done(struct share_state_fanout *s)
+{
+    const struct share_task *task = container_of(s, struct running_task, fanout)->task;
+
+    *s = make_calls(s->owner, task);
+    s->n = task->partitions.n;
+    for (int32_t i = 0; i < task->partitions.n; i++)
+        if (task->results[i]) /* the whole topic is then tried again */
+            s->n = 0;
+    share_state_fanout_start(s);
+}
+
 /* Starts the calls, now that the task's record has committed. If it hasn't, all partitions get the error, and
  * no call is made. This function may run inside the step that began the task, so it doesn't end the task
  * itself: a fan-out without calls ends it in a step of its own. */
@@ -110,11 +151,12 @@ void share_task_start(struct share_tasks *all, struct coordinator *c, const stru
                                .task = task,
                                .wait.done = on_intent_committed,
                                .waits = true,
-                               .fanout = {.owner = c->owner,
-                                          .user = map_hash(0, task->owner),
-                                          .prepare = prepare_call,
-                                          .result = store_result,
-                                          .done = on_calls_done}};
+                               .fanout = make_calls(c->owner, task)};
+    if (!uuid_is_zero(task->deleted_id)) {
+        t->fanout.prepare = prepare_summary;
+        t->fanout.result = store_summary;
+        t->fanout.done = on_summaries_done;
+    }
     list_add(&all->running, &t->link);
     coordinator_wait(c, &t->wait);
 }

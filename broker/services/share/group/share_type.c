@@ -50,6 +50,18 @@ static void record_current(struct step *s, struct slice group, const struct mode
     group_record_add(s, SHARE_CURRENT_RECORD, &key, 0, &value);
 }
 
+/* The next record of the group's progress leaves deleted topics out. So this function saves the offset -1 for
+ * each of those topics, which only says that the share coordinator has the group's state for the topic. */
+static void remember_deleted_topics(struct step *s, struct slice group, struct assignment initialized)
+{
+    while (initialized.n > 0) {
+        const struct uuid id = assignment_next_topic(&initialized).v[0].topic_id;
+
+        if (!group_topic_by_id(s->gs, id))
+            saved_offsets_record(s, group_find(s->gs, group), id, 0, -1, SLICE(""));
+    }
+}
+
 void share_record_progress(struct step *s, struct slice group, struct share_progress progress)
 {
     struct ShareGroupStatePartitionMetadataKey key = {.group_id = group};
@@ -57,6 +69,7 @@ void share_record_progress(struct step *s, struct slice group, struct share_prog
     struct arena *a = &s->fx->arena;
     struct assignment deleting = assignment_existing(s, progress.deleting);
 
+    remember_deleted_topics(s, group, progress.initialized);
     ASSIGNMENT_TO_NAMED_TOPICS(s, a, progress.initializing,
                                ShareGroupStatePartitionMetadataValue_TopicPartitionsInfo,
                                value.initializing_topics);

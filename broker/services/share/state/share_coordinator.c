@@ -3,6 +3,7 @@
 #include "broker/data/replica/records.h"
 #include "broker/services/coordinator/coordinator.h"
 #include "broker/services/share/state/share_states.h"
+#include "metadata/kinds/deleted_topics.h"
 
 /* Carries out a task of the core (enum share_states_task). Old records are deleted only once the checkpoint
  * that replaces them is committed and synced. If there is nothing to delete, the log is flushed, so that a
@@ -35,13 +36,23 @@ static void note_deleted_topic(void *arg, const struct image_topic *before, cons
     *topics_deleted |= !after;
 }
 
+static void note_forgotten_topic(void *arg, const struct image_deleted_topic *before,
+                                 const struct image_deleted_topic *after)
+{
+    bool *topics_deleted = arg;
+
+    *topics_deleted |= !after;
+}
+
 static void on_new_image(void *owner, const struct published *old, const struct published *now)
 {
     bool topics_deleted = false;
 
     if (old && coordinators_next(owner, &share_coordinator, NULL))
         image_diff(old->image, now->image,
-                   &(struct image_diff){.topic = note_deleted_topic, .arg = &topics_deleted});
+                   &(struct image_diff){.topic = note_deleted_topic,
+                                        .deleted_topic = note_forgotten_topic,
+                                        .arg = &topics_deleted});
     coordinators_each(c, owner, &share_coordinator)
         share_states_adopt_image(c->core, now->image, topics_deleted);
 }

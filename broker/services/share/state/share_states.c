@@ -3,6 +3,7 @@
 #include "base/containers/map.h"
 #include "base/fairness/growth.h"
 #include "broker/services/step/owner.h"
+#include "metadata/kinds/deleted_topics.h"
 #include "metadata/program.h"
 #include "proto/records/ShareSnapshot.h"
 #include "proto/records/ShareUpdate.h"
@@ -78,6 +79,15 @@ static bool partition_exists(const struct share_states *ss, const struct share_e
     const struct image_topic *topic = image_topic_by_id(ss->image, e->topic_id);
 
     return topic && image_partition(topic, e->partition);
+}
+
+/* The state of a deleted topic is kept while the topic can be undeleted, unless memory is short. */
+static bool is_needed(const struct share_states *ss, const struct stored_state *s)
+{
+    if (partition_exists(ss, &s->entry))
+        return true;
+    return image_deleted_topic(ss->image, s->entry.topic_id) &&
+           owner_has_spare_memory(s->owner, heap_used(ss->heap), ss->config.memory_max);
 }
 
 static void begin_sweep(struct share_states *ss, int64_t when_ms)
@@ -439,7 +449,11 @@ static const char *find_request_fault(const struct decision *d, int16_t api)
 
 static enum err decide_request(const struct decision *d, const struct step_request *r)
 {
-    if (!partition_exists(d->ss, d->in))
+    /* An undeleted topic gets its start offsets from the summaries of the deleted topic. */
+    const bool reads_deleted_topic =
+        r->api == API_ReadShareGroupStateSummary && image_deleted_topic(d->ss->image, d->in->topic_id);
+
+    if (!partition_exists(d->ss, d->in) && !reads_deleted_topic)
         return E_UNKNOWN_TOPIC_OR_PARTITION;
     switch (r->api) {
     case API_InitializeShareGroupState:
@@ -501,7 +515,7 @@ static void continue_sweep(struct share_states *ss, struct step_time now, struct
 
     while (bytes < SWEEP_BYTES && (s = map_next(&ss->by_key, &ss->sweep_at))) {
         bytes += state_bytes(&s->entry);
-        if (!partition_exists(ss, &s->entry))
+        if (!is_needed(ss, s))
             add_record(fx, SHARE_SNAPSHOT, &s->entry, NULL, now);
         else if (s->checkpoint != ss->checkpoint_begin)
             add_snapshot(fx, s->entry, now);

@@ -52,8 +52,8 @@ struct share_states *share_states_new(struct heap *heap, uint64_t seed,
                                       const struct share_states_config *config);
 void share_states_close(void *core, enum err err, struct step_effects *fx);
 /* Sets the metadata image in which topics are looked up. It must be called before the coordinator's first
- * step. The image must stay valid until the next call. If topics were deleted, later ticks remove their
- * state. */
+ * step. The image must stay valid until the next call. If topics were deleted, or can't be undeleted any
+ * more, later ticks remove the state that is no longer needed. */
 void share_states_adopt_image(struct share_states *ss, const struct image *image, bool topics_deleted);
 
 enum err share_states_replay(void *core, struct slice key, struct slice value, struct slice owner);

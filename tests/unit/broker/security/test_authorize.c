@@ -439,6 +439,7 @@ static const struct refused REFUSED[] = {
     {API_Registry, -1, NULL, CLUSTER_REFUSED},
     {API_ListOwned, -1, NULL, CLUSTER_REFUSED},
     {API_RemoveOwned, -1, NULL, CLUSTER_REFUSED},
+    {API_UndeleteOffsets, -1, NULL, CLUSTER_REFUSED},
     {API_RestoreMetadata, -1, NULL, CLUSTER_REFUSED},
     {API_RestoreRecords, -1, NULL, CLUSTER_REFUSED},
     {API_UndeleteTopic, -1, NULL, CLUSTER_REFUSED},

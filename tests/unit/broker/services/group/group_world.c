@@ -1,11 +1,14 @@
 #include "group_world.h"
+#include "metadata/kinds/deleted_topics.h"
 #include "proto/bigend.h"
+#include "proto/restore_codes.h"
 #include "proto/schema/ConsumerProtocolSubscription.h"
 #include "proto/schema/DescribeGroups.h"
 #include "proto/schema/Heartbeat.h"
 #include "proto/schema/JoinGroup.h"
 #include "proto/schema/OffsetFetch.h"
 #include "proto/schema/SyncGroup.h"
+#include "proto/undelete_codes.h"
 
 void group_world_log_in(struct group_world *w, const char *user)
 {
@@ -55,7 +58,7 @@ static struct group_request *request_of(struct list *link)
 static bool is_unfinished(const struct step_request *r)
 {
     return (r->api == API_OffsetFetch && r->version < 8) || r->api == API_StreamsGroupDescribe ||
-           r->api == API_ListOwned;
+           r->api == API_ListOwned || r->api == API_UndeleteOffsets;
 }
 
 static void take_responses(struct group_world *w, struct list *from)
@@ -201,9 +204,13 @@ void group_world_transaction_ended(struct group_world *w, int64_t producer_id, b
 
 void group_world_topic(struct group_world *w, const char *name, int32_t partitions)
 {
+    group_world_topic_with_id(w, name, (struct uuid){{(uint8_t)name[0]}}, partitions);
+}
+
+void group_world_topic_with_id(struct group_world *w, const char *name, struct uuid id, int32_t partitions)
+{
     static const int32_t broker = 1;
     static const struct uuid dir = {{1}};
-    const struct uuid id = {{(uint8_t)name[0]}};
     struct meta_record r = {.type = RECORD_TOPIC, .topic = {.name = SLICE(name), .topic_id = id}};
     struct image *old = w->image;
     const struct image_topic *have = image_topic_by_name(old, SLICE(name));
@@ -225,6 +232,69 @@ void group_world_topic(struct group_world *w, const char *name, int32_t partitio
     image_seal(w->image);
     groups_adopt_image(w->groups, w->image);
     image_unref(old, &w->free_list);
+}
+
+static void replay_metadata(struct group_world *w, struct meta_record r)
+{
+    struct image *old = w->image;
+
+    w->image = image_draft(old, &w->free_list);
+    image_replay(w->image, &w->free_list, &r);
+    w->image->offset++;
+    image_seal(w->image);
+    groups_adopt_image(w->groups, w->image);
+    image_unref(old, &w->free_list);
+}
+
+static void replay_entry(struct group_world *w, struct NoOpRecord entry)
+{
+    replay_metadata(w, (struct meta_record){.type = RECORD_NO_OP, .no_op = entry});
+}
+
+void group_world_delete_topic(struct group_world *w, const char *name, bool is_undeletable)
+{
+    const struct uuid id = image_topic_by_name(w->image, SLICE(name))->id;
+
+    if (is_undeletable)
+        replay_entry(w, (struct NoOpRecord){.topic_id = id, .deleted_ms = w->now.wall_ms});
+    replay_metadata(w, (struct meta_record){.type = RECORD_REMOVE_TOPIC, .remove_topic = {.topic_id = id}});
+    groups_topic_deleted(w->groups, SLICE(name), id);
+}
+
+void group_world_undelete_topic(struct group_world *w, struct uuid deleted_id, const char *name,
+                                struct uuid id)
+{
+    char text[UUID_TEXT_LEN + 1];
+
+    uuid_text(deleted_id, text);
+    group_world_topic_with_id(w, name, id, 2);
+    replay_metadata(w, (struct meta_record){
+                           .type = RECORD_CONFIG,
+                           .config = {.resource_type = CONFIG_TOPIC,
+                                      .resource_name = SLICE(name),
+                                      .name = SLICE(SETTING_RESTORE_POINT),
+                                      .value = SLICE(arena_printf(&w->arena, UNDELETING_POINT "%s", text))}});
+    replay_entry(
+        w, (struct NoOpRecord){.topic_id = deleted_id, .deleted_ms = w->now.wall_ms, .undeleted_id = id});
+}
+
+void group_world_forget_topic(struct group_world *w, struct uuid deleted_id)
+{
+    const struct slice name = arena_copy(&w->arena, image_deleted_topic(w->image, deleted_id)->name);
+
+    replay_entry(w, (struct NoOpRecord){.topic_id = deleted_id});
+    groups_check_deleted_topic(w->groups, name, deleted_id);
+}
+
+const struct UndeleteOffsetsResponse_Coordinator *group_world_undelete_offsets(struct group_world *w,
+                                                                               struct uuid deleted_id,
+                                                                               struct uuid id,
+                                                                               size_t max_bytes)
+{
+    const struct offsets_undeletion in = {.deleted_id = deleted_id, .topic_id = id, .max_bytes = max_bytes};
+
+    w->next_out = proto_new(&UndeleteOffsetsResponse_Coordinator_type, &w->arena, 1);
+    return group_world_send(w, API_UndeleteOffsets, 0, &in)->r.out;
 }
 
 struct group_request *group_world_send(struct group_world *w, int16_t api, int16_t version, const void *in)

@@ -55,6 +55,19 @@ void group_world_init(struct group_world *w);
 void group_world_drop(struct group_world *w);
 /* Creates a topic or adds partitions to it. Its id begins with the first letter of its name. */
 void group_world_topic(struct group_world *w, const char *name, int32_t partitions);
+/* Deletes a topic. If it `is_undeletable`, the image keeps its entry. Like the next two functions, this tells the coordinator as the
+ * broker does, and runs no tick. */
+void group_world_delete_topic(struct group_world *w, const char *name, bool is_undeletable);
+/* Creates a closed topic with the id `id` and two partitions, as the successor of the deleted topic. */
+void group_world_undelete_topic(struct group_world *w, struct uuid deleted_id, const char *name,
+                                struct uuid id);
+void group_world_forget_topic(struct group_world *w, struct uuid deleted_id); /* removes the image's entry */
+void group_world_topic_with_id(struct group_world *w, const char *name, struct uuid id, int32_t partitions);
+/* Sends UndeleteOffsets, which may write `max_bytes`. */
+const struct UndeleteOffsetsResponse_Coordinator *group_world_undelete_offsets(struct group_world *w,
+                                                                               struct uuid deleted_id,
+                                                                               struct uuid id,
+                                                                               size_t max_bytes);
 void group_world_log_in(struct group_world *w, const char *user); /* "admin" is a super user */
 /* Advances the clock and runs each tick that becomes due. */
 void group_world_run(struct group_world *w, int64_t ms);

@@ -71,11 +71,11 @@ static enum err await(struct world *w, struct test_call *t)
 /* The group "g" has a state with the start offset 0, which a leader of epoch 0 has read. */
 static void world_init(struct world *w, uint64_t seed)
 {
-    static const char *const settings[] = {"share.coordinator.state.topic.num.partitions=1",
-                                           "num.serving.threads=1",
-                                           "share.coordinator.snapshot.update.records.per.snapshot=3"};
+    static const char *const settings[] = {
+        "share.coordinator.state.topic.num.partitions=1", "num.serving.threads=1",
+        "share.coordinator.snapshot.update.records.per.snapshot=3", "deleted.topic.retention.ms=10000"};
 
-    three_nodes_init_with(&w->nodes, seed, settings, 3);
+    three_nodes_init_with(&w->nodes, seed, settings, 4);
     three_nodes_create_begin(&w->nodes, 0);
     three_nodes_wait_created(&w->nodes, 0, 5000);
     w->topic_id = image_topic_by_name(first_loop(w, 0)->image, SLICE("t0"))->id;
@@ -205,7 +205,8 @@ TEST(share_coordinator, pruning_keeps_idle_groups)
     three_nodes_drop(&w.nodes);
 }
 
-/* The state of a deleted topic gets a tombstone, and calls for it fail at once. */
+/* While a deleted topic can be undeleted, only the summary of its state can be read. Then the state gets a tombstone, and all calls for it
+ * fail at once. */
 TEST(share_coordinator, deleted_topic_is_forgotten)
 {
     struct world w;
@@ -215,6 +216,10 @@ TEST(share_coordinator, deleted_topic_is_forgotten)
     end = log_end(state_log(&w, coordinator_node(&w)));
     three_nodes_delete_topic(&w.nodes, 0, 0);
     three_nodes_run(&w.nodes, 500);
+    CHECK_OK(CALL(&w, 0, SUMMARY));
+    CHECK_EQ(w.last.c.start_offset, 0);
+    CHECK_EQ(CALL(&w, 0, READ, .timeout_ms = 100), E_UNKNOWN_TOPIC_OR_PARTITION);
+    three_nodes_run(&w.nodes, 30000);
     CHECK_EQ(log_end(state_log(&w, coordinator_node(&w))), end + 1);
     CHECK_EQ(CALL(&w, 0, SUMMARY, .timeout_ms = 100), E_UNKNOWN_TOPIC_OR_PARTITION);
     three_nodes_drop(&w.nodes);

@@ -391,3 +391,49 @@ TEST(share_group, damaged_records_do_no_harm)
         group_world_drop(&w);
     }
 }
+
+static const struct uuid DELETED_ID = {{'t'}}, UNDELETED_ID = {{3}};
+
+/* A share group's start offsets come back from the deleted topic's state, although the group has a member, and has used a newer topic of
+ * that name. Until then the group doesn't initialize the undeleted topic, which would make it begin anew. */
+TEST(share_group, undeleted_topic_gets_the_old_start_offsets)
+{
+    struct group_world w;
+    struct sharer a = begin(&w);
+
+    group_world_end_task(&w, E_OK);
+    group_world_delete_topic(&w, "t", true);
+    group_world_topic_with_id(&w, "t", (struct uuid){{2}}, 1);
+    CHECK_OK(beat(&w, &a));
+    group_world_end_task(&w, E_OK);
+    group_world_delete_topic(&w, "t", true);
+    group_world_undelete_topic(&w, DELETED_ID, "t", UNDELETED_ID);
+    group_world_failover(&w);
+    CHECK_OK(beat(&w, &a));
+    group_world_run(&w, 5000);
+    CHECK(!w.task);
+
+    CHECK_EQ(group_world_undelete_offsets(&w, DELETED_ID, UNDELETED_ID, SIZE_MAX)->remaining, 1);
+    CHECK(uuid_eq(w.task->deleted_id, DELETED_ID));
+    CHECK_EQ(w.task->partitions.n, 2);
+    group_world_end_task(&w, E_COORDINATOR_NOT_AVAILABLE);
+    CHECK_EQ(group_world_undelete_offsets(&w, DELETED_ID, UNDELETED_ID, SIZE_MAX)->remaining, 1);
+    group_world_end_task(&w, E_OK);
+    CHECK_EQ(group_world_undelete_offsets(&w, DELETED_ID, UNDELETED_ID, SIZE_MAX)->restored, 1);
+    CHECK_EQ(partitions_after_beat(&w, &a), 2);
+    group_world_drop(&w);
+}
+
+/* A share group that an operator has deleted doesn't come back with the topic. */
+TEST(share_group, deleted_group_stays_away_from_an_undeleted_topic)
+{
+    struct group_world w;
+
+    begin_empty(&w);
+    group_world_delete_topic(&w, "t", true);
+    check_deletion(delete_group(&w, 2), E_OK);
+    group_world_undelete_topic(&w, DELETED_ID, "t", UNDELETED_ID);
+    CHECK_EQ(group_world_undelete_offsets(&w, DELETED_ID, UNDELETED_ID, SIZE_MAX)->restored, 0);
+    CHECK(!w.task);
+    group_world_drop(&w);
+}

@@ -80,18 +80,19 @@ static bool add_brokers_without_bucket(struct examination *x)
     return s.n > 0;
 }
 
-/* Explains why there is no recent restore point, although no attempt has failed. The running broker with the
- * lowest id writes the points, so that broker's settings may be the reason. */
+/* Explains why there is no recent restore point, although no attempt has failed. Of the running brokers with a
+ * bucket, that with the lowest id writes the points, so that broker's settings may be the reason. */
 static const char *explain_lack_of_points(struct examination *x)
 {
     const struct view_broker *b = x->view->brokers, *end = b + x->view->n_brokers;
 
-    while (b < end && b->fenced)
+    while (b < end && (b->fenced || b->lacks_bucket))
         b++;
     if (b == end || !b->bucket || b->bucket->point_interval_ms > 0)
         return "records are still being uploaded";
-    return arena_printf(x->arena, "broker %d should write the points, but has %s", b->id,
-                        b->lacks_bucket ? "no bucket.url" : "backup.interval.ms=0, unlike the others");
+    return arena_printf(x->arena,
+                        "broker %d should write the points, but has backup.interval.ms=0, unlike the others",
+                        b->id);
 }
 
 /* Reports a newest restore point that is broken or too old, or a failed attempt at the next one. */

@@ -49,5 +49,6 @@ void bucket_numbers_report(const struct bucket_numbers *b, struct NodeStatusResp
         .point_interval_ms = b->point_interval_ms,
         .has_point = b->point_state == POINT_KNOWN,
         .is_point_broken = b->point_state == POINT_BROKEN,
+        .has_bucket = true,
         .point_age_ms = b->point_age_ms};
 }

@@ -20,7 +20,8 @@ struct bucket_problem {
 };
 
 /* The backup's newest restore point that is known to be complete. The age of that point is the one figure
- * that says whether the backup works. */
+ * that says whether the backup works. A nearly complete point (bucket/format/point.h) counts as complete here,
+ * because a restore takes it. */
 struct complete_point {
     enum point_state {
         POINT_UNKNOWN, /* there is no complete restore point, or this broker hasn't heard of it yet */

@@ -2,6 +2,7 @@
 #include "broker/control/controller/controller_tasks.h"
 #include "broker/control/registration/log_reports.h"
 #include "broker/server/server_internal.h"
+#include "broker/services/backup/owner.h"
 #include "metadata/letter_case.h"
 #include "proto/schema/BrokerRegistration.h"
 #include "proto/schema/ControllerRegistration.h"
@@ -47,10 +48,12 @@ static void build_broker_registration(struct server *s)
         r->listeners.v[n++].port = advertised_port_of(&s->listeners[i]);
     }
     r->listeners.n = n;
-    PROTO_ARRAY_NEW(&s->arena, BrokerRegistrationRequest_Feature, r->features,
-                    FEATURE_COUNT + s->log_dirs.ignores_case);
+    PROTO_ARRAY_NEW(&s->arena, BrokerRegistrationRequest_Feature, r->features, FEATURE_COUNT + 2);
+    r->features.n = FEATURE_COUNT;
     if (s->log_dirs.ignores_case)
-        r->features.v[FEATURE_COUNT].name = SLICE(DISK_IGNORES_CASE);
+        r->features.v[r->features.n++].name = SLICE(DISK_IGNORES_CASE);
+    if (!s->node.bucket)
+        r->features.v[r->features.n++].name = SLICE(BROKER_LACKS_BUCKET);
     for (int i = 0; i < FEATURE_COUNT; i++)
         r->features.v[i] = (struct BrokerRegistrationRequest_Feature){SLICE(FEATURES[i].name),
                                                                       FEATURES[i].min, FEATURES[i].max};

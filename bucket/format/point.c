@@ -235,6 +235,32 @@ enum err point_read(struct bucket_call *c, const struct object_id *id, struct ar
     return err;
 }
 
+enum err point_find_last(struct bucket_call *c, const struct restore_point *newest, struct last_points *out)
+{
+    struct restore_point usable;
+    struct arena a;
+
+    out->usable = point_is_usable(newest) ? newest->id : newest->last_complete;
+    out->complete = point_is_partial(newest) ? newest->last_complete : newest->id;
+    if (point_is_usable(newest) || !out->usable.kind)
+        return E_OK;
+
+    /* The last usable point may be only nearly complete, and then names the last complete point. */
+    arena_init(&a, c->heap, SIZE_MAX);
+    enum err err = point_read(c, &out->usable, &a, &usable);
+    if (point_is_partial(&usable))
+        out->complete = usable.last_complete;
+    arena_drop(&a);
+    if (object_is_lost(err) || err == E_UNSUPPORTED_VERSION) {
+        struct point_summary summary;
+
+        err = point_read_summary(c, &out->usable, &summary);
+        if (!summary.is_known || summary.is_partial)
+            out->complete = (struct object_id){0};
+    }
+    return err;
+}
+
 /* ---- the list ---- */
 
 struct listing {

@@ -13,7 +13,12 @@
  *
  * A point is either complete or partial. A complete point has all partitions as of one cut, and has each
  * transaction whole or not at all. A partial point has only what was available, for example while one
- * partition had no leader.
+ * broker couldn't reach the bucket.
+ *
+ * A partial point is "nearly complete" if its only flaw is that partitions of users' topics had no leader.
+ * Those partitions are stale. All other partitions are as in a complete point: of each transaction, they have
+ * all their records or none. Complete and nearly complete points are "usable": a restore takes them without
+ * being asked to.
  *
  * A "lineage" is the points that one history of the cluster has written. If the cluster is destroyed, and an
  * empty cluster gets the same id, the new cluster begins a new lineage in the same folder. The points'
@@ -68,10 +73,11 @@ struct restore_point {
      * new lineage begins when a cluster starts again empty, with its old cluster id. */
     uint32_t lineage;
     /* Why the point is partial: a clause for the operator, in printable ASCII. Empty if the point is
-     * complete. */
+     * complete, and NEARLY_COMPLETE_WHY if it is nearly complete. */
     struct slice partial_why;
-    /* Only in a partial point: the newest complete restore point from the same history of the cluster
-     * (lineage). Its `kind` is 0 if there is none. */
+    /* Only in a partial point: the newest better point from the same history of the cluster (lineage). A
+     * nearly complete point names the last complete point, and any other partial point names the last usable
+     * point. Its `kind` is 0 if there is none. */
     struct object_id last_complete;
     /* The small object that confirms and summarizes the point; zeroed until point_read_receipt() finds it. */
     struct receipt receipt;
@@ -79,6 +85,16 @@ struct restore_point {
 static inline bool point_is_partial(const struct restore_point *point)
 {
     return point->partial_why.len > 0;
+}
+/* This exact text is part of the format. weir 0.4.0 takes such a point for an ordinary partial one. */
+#define NEARLY_COMPLETE_WHY "some partitions had no leader, and nothing else is missing"
+static inline bool point_is_nearly_complete(const struct restore_point *point)
+{
+    return slice_eq(point->partial_why, SLICE(NEARLY_COMPLETE_WHY));
+}
+static inline bool point_is_usable(const struct restore_point *point)
+{
+    return !point_is_partial(point) || point_is_nearly_complete(point);
 }
 /* Returns a new id for a restore point, whose number is one above that of `newest`. `newest` is NULL for the
  * first point. Points are ordered by number and not by time, because clocks jump. Two points may get the same
@@ -104,6 +120,15 @@ enum err point_read(struct bucket_call *c, const struct object_id *id, struct ar
                     struct restore_point *out);
 struct point_partition *point_find_partition(const struct restore_point *point, struct uuid topic,
                                              int32_t index);
+
+/* The two points that don't expire while the backup is on. A restore takes `usable`. But a stale partition may
+ * be empty there, as after a raise of backup.generation, and then only `complete` has its records. A `kind` is
+ * 0 if there is no such point, or if it is unknown. */
+struct last_points {
+    struct object_id usable, complete;
+};
+/* Finds the last usable and the last complete point up to `newest`. A lost point is no error. */
+enum err point_find_last(struct bucket_call *c, const struct restore_point *newest, struct last_points *out);
 
 struct point_ids {
     VECTOR(struct object_id);

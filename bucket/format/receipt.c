@@ -4,6 +4,7 @@
  *     receipt  summary, broken 1, renewal credit 8, list of scopes, number from which names are known 4,
  *              list of names, list of disks
  *     summary  partial 1, lineage 4, topics 4, partitions 4, stale partitions 4, bytes 8, tiered bytes 8, and a seal of these fields
+ *     partial  0 for a complete point, 2 for a nearly complete one, and otherwise 1. weir 0.4.0 takes 2 for 1
  *     scope    bits 1, prefix 1. There is one for each page of the point, in the same order
  *     name     XXH3 of the name 8, the lower half of the XXH3 of the topic's id 4, number of the last point 4
  *     disk     the lower half of the XXH3 of a log directory's id 4 */
@@ -14,7 +15,7 @@
 #include <stdlib.h>
 
 enum { RECEIPT_VERSION = 2, SUMMARY_AT = OBJECT_HEADER_BYTES + 2, SUMMARY_BYTES = 33 };
-enum { SCOPE_BYTES = 2, NAME_BYTES = 16 };
+enum { SCOPE_BYTES = 2, NAME_BYTES = 16, NEARLY_COMPLETE = 2 };
 
 static const char *receipt_name(const struct object_id *point, char name[BUCKET_NAME_MAX])
 {
@@ -134,7 +135,7 @@ static void encode_summary(struct bytes *to, const char *name, const struct rest
         bytes += partition->bytes;
         n_stale += partition->is_stale;
     }
-    encode_int(to, 1, point_is_partial(point));
+    encode_int(to, 1, point_is_nearly_complete(point) ? NEARLY_COMPLETE : point_is_partial(point));
     encode_int(to, 4, point->lineage);
     encode_int(to, 4, point->receipt.summary.n_topics);
     encode_int(to, 4, point->partitions.n);
@@ -186,7 +187,9 @@ struct read_receipt {
 
 static struct point_summary decode_summary(struct decoder *d)
 {
-    struct point_summary s = {.is_known = true, .is_partial = decode_int(d, 1)};
+    const uint64_t partial = decode_int(d, 1);
+    struct point_summary s = {
+        .is_known = true, .is_partial = partial != 0, .is_nearly_complete = partial == NEARLY_COMPLETE};
 
     s.lineage = (uint32_t)decode_int(d, 4);
     s.n_topics = (int32_t)decode_natural(d, 4);

@@ -16,7 +16,7 @@
 struct point_summary {
     /* False if the object with this summary is empty, missing or damaged; all other fields are then 0. */
     bool is_known;
-    bool is_partial;
+    bool is_partial, is_nearly_complete; /* a nearly complete point is partial too */
     uint32_t lineage;
     int32_t n_topics; /* without the internal topics */
     int32_t n_partitions, n_stale;
@@ -56,7 +56,7 @@ struct receipt {
     struct point_summary summary;
     struct topic_names names;
     /* The fields from here on are for the writer of the next restore point. */
-    bool is_broken; /* objects of the last complete restore point are missing or damaged in the bucket */
+    bool is_broken; /* objects of the last usable restore point are missing or damaged in the bucket */
     /* The bytes that the backup may spend on uploading records again in order to save space
      * (broker/services/backup/chain.h). */
     int64_t renewal_credit;

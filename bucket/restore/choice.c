@@ -110,6 +110,67 @@ static void note_stale_partitions(struct restore *r)
                      names);
 }
 
+/* Names the stale partitions that have more records in the last complete point than in this point. That
+ * happens if their upload had to begin anew, as after a raise of backup.generation. */
+static void note_emptied_partitions(struct restore *r)
+{
+    const struct object_id *id = &r->point.last_complete;
+    struct restore_point complete;
+    int n_shown = 0;
+
+    if (!id->kind || point_read(&r->source, id, &r->scratch, &complete) != E_OK)
+        return;
+    each (p, r->point.partitions) {
+        const struct image_topic *topic = topic_if_stale(r, p);
+        const struct point_partition *before = point_find_partition(&complete, p->topic, p->index);
+
+        if (!topic || !before || before->start == before->end)
+            continue;
+        const bool has_fewer_records = p->start == p->end || p->end < before->end;
+        if (has_fewer_records && n_shown++ < STALE_SHOWN)
+            restore_note(r,
+                         "Point %u has records of %.*s-%d that this point lacks. `--topic %.*s --point %u` "
+                         "restores that topic from there.",
+                         point_number(id), STR(topic->name), p->index, STR(topic->name), point_number(id));
+    }
+}
+
+/* Tells the operator which topics are older than the others in a nearly complete point, and what that means
+ * for transactions. The operator hasn't asked for such a point, so all those topics are named. */
+static void note_older_topics(struct restore *r)
+{
+    const struct object_id *complete = &r->point.last_complete;
+    const struct image_topic *last = NULL;
+    struct bytes names = {.heap = r->heap};
+
+    each (p, r->point.partitions) {
+        const struct image_topic *topic = topic_if_stale(r, p);
+
+        if (!topic)
+            continue;
+        if (topic == last)
+            bytes_printf(&names, ", %d", p->index);
+        else
+            bytes_printf(&names, "%s%.*s (partition %d", last ? "), " : "", STR(topic->name), p->index);
+        last = topic;
+    }
+    if (last) {
+        /* restore_note() would cut a long list short. */
+        *vector_add(&r->arena, &r->plan.notes) = arena_printf(
+            &r->arena,
+            "These topics are older in this point, because partitions had no leader: %.*s). Those "
+            "partitions have only what was uploaded before, and groups' offsets beyond that are lowered.",
+            STR(bytes_slice(&names)));
+        restore_note(r, "A transaction that wrote to one of those partitions may lack its records there. All "
+                        "other transactions are whole or absent.");
+        if (complete->kind)
+            restore_note(r, "The last complete point is %u, which is %s older.", point_number(complete),
+                         text_of_gap(r, complete, &r->point.id));
+        note_emptied_partitions(r);
+    }
+    bytes_drop(&names);
+}
+
 /* ---- lost objects ---- */
 
 /* The search for an earlier point that has all its objects, and what such a point must share with the given
@@ -140,14 +201,14 @@ static bool has_records_of(const struct restore_point *point, struct uuid topic)
     return false;
 }
 
-/* Returns true if r->point can take the place of the given point: it is complete, it has the same history and
+/* Returns true if r->point can take the place of the given point: it is usable, it has the same history and
  * the same topic, and it has something that the given point has lost. */
 static bool can_replace_given_point(const struct restore *r, const struct search *s)
 {
     const bool is_of_other_lineage = s->lineage >= 0 && r->point.lineage != s->lineage;
     const bool has_other_topic = !uuid_is_zero(s->topic) && !uuid_eq(s->topic, chosen_topic_id(r));
 
-    if (point_is_partial(&r->point) || is_of_other_lineage || has_other_topic)
+    if (!point_is_usable(&r->point) || is_of_other_lineage || has_other_topic)
         return false;
     each_value (topic, s->damaged)
         if (has_records_of(&r->point, topic))
@@ -158,7 +219,7 @@ static bool can_replace_given_point(const struct restore *r, const struct search
 /* POINT_TOO_OLD says that neither this point nor any earlier one can take the given point's place. */
 enum verdict { POINT_WHOLE, POINT_DAMAGED, POINT_TOO_OLD };
 
-/* Reads and audits the point *id. A partial point stands for the last complete point before it, and *id is
+/* Reads and audits the point *id. A point that isn't usable stands for the last usable point before it, and *id is
  * then changed to that point. */
 static enum verdict judge_point(struct restore *r, const struct search *s, struct object_id *id)
 {
@@ -166,7 +227,7 @@ static enum verdict judge_point(struct restore *r, const struct search *s, struc
     struct point_losses losses;
 
     arena_reset(&r->scratch);
-    if (point_read(&r->source, id, &r->scratch, &listed) == E_OK && point_is_partial(&listed))
+    if (point_read(&r->source, id, &r->scratch, &listed) == E_OK && !point_is_usable(&listed))
         *id = listed.last_complete;
     if (!id->kind || id->stamp.ms < s->oldest_ms)
         return POINT_TOO_OLD;
@@ -267,11 +328,13 @@ bool restore_choose_point(struct restore *r, const struct object_id *given)
                             "This point has no topic %s that can be restored.", r->o.topic);
     r->plan.point = id;
     r->plan.is_partial = point_is_partial(&r->point);
-    if (r->plan.is_partial && r->o.refuses_partial && !r->plan.has_begun)
+    if (!point_is_usable(&r->point) && r->o.refuses_partial && !r->plan.has_begun)
         return restore_fail(r, E_INVALID_REQUEST,
                             "Point %u is partial: %.*s. `--point %u` restores what it has.",
                             point_number(&id), STR(r->point.partial_why), point_number(&id));
-    if (r->plan.is_partial)
+    if (point_is_nearly_complete(&r->point))
+        note_older_topics(r);
+    else if (r->plan.is_partial)
         note_stale_partitions(r);
     if (r->needs_audit)
         restore_note(r,

@@ -78,7 +78,7 @@ struct restore_options {
     bool skips_damaged;
     bool skips_groups; /* don't restore the groups' committed offsets */
     /* `refuses_partial` and `avoids_losses` apply only if no earlier command has begun the restore.
-     * `refuses_partial` rejects a restore point that lacks the newest records of some partitions. */
+     * `refuses_partial` rejects a partial restore point, unless it is nearly complete (format/point.h). */
     bool refuses_partial;
     /* If objects of the given restore point are missing or damaged, restore from a recent point that has all
      * its objects instead. */

@@ -6,12 +6,18 @@
 #include "bucket/format/encoding.h"
 #include <stdlib.h>
 
-#define DAMAGE_NAME "sweep/damage"
+static const char *const NAMES[] = {[FOUND_BY_AUDIT] = "sweep/damage", [FOUND_BY_VERIFY] = "sweep/verified"};
 enum { TIER_BYTES = 28 };
 
 static int compare_chain_ids(const void *a, const void *b)
 {
     return COMPARE(*(const uint64_t *)a, *(const uint64_t *)b);
+}
+
+void damage_sort_chains(struct backup_damage *d)
+{
+    if (d->chains.n > 1)
+        qsort(d->chains.v, (size_t)d->chains.n, sizeof(*d->chains.v), compare_chain_ids);
 }
 
 void damage_add_point(struct backup_damage *d, struct arena *a, const struct restore_point *point,
@@ -20,8 +26,7 @@ void damage_add_point(struct backup_damage *d, struct arena *a, const struct res
     for (int i = 0; i < point->partitions.n; i++)
         if (range_is_lost(&audit->partitions[i].runs))
             *vector_add(a, &d->chains) = point->partitions.v[i].chain;
-    if (d->chains.n > 1)
-        qsort(d->chains.v, (size_t)d->chains.n, sizeof(*d->chains.v), compare_chain_ids);
+    damage_sort_chains(d);
     each_value (lost_page, audit->lost_pages)
         *vector_add(a, &d->objects) = lost_page;
     if (audit->is_snapshot_lost)
@@ -75,16 +80,18 @@ static void decode_damage(struct decoder *d, void *out)
     decode_require(d, damage->why.len > 0 && damage->why.len < BUCKET_WHY_MAX);
 }
 
-enum err damage_read(struct bucket_call *c, uint32_t cluster, struct arena *a, struct backup_damage *out)
+enum err damage_read(struct bucket_call *c, enum damage_finder finder, uint32_t cluster, struct arena *a,
+                     struct backup_damage *out)
 {
     struct read_damage read = {.cluster = cluster};
-    const enum err err = sealed_read(c, DAMAGE_NAME, a, decode_damage, &read);
+    const enum err err = sealed_read(c, NAMES[finder], a, decode_damage, &read);
 
     *out = err ? (struct backup_damage){0} : read.damage;
     return object_is_lost(err) ? E_OK : err;
 }
 
-enum err damage_write(struct bucket_call *c, uint32_t cluster, const struct backup_damage *d)
+enum err damage_write(struct bucket_call *c, enum damage_finder finder, uint32_t cluster,
+                      const struct backup_damage *d)
 {
     struct bytes b = {.heap = c->heap};
 
@@ -106,12 +113,12 @@ enum err damage_write(struct bucket_call *c, uint32_t cluster, const struct back
     enum err err = document_check(c, FORMAT_VERSION, bytes_slice(&b), decode_damage,
                                   &(struct read_damage){.cluster = cluster});
     if (!err)
-        err = sealed_write(c, DAMAGE_NAME, 0, bytes_slice(&b));
+        err = sealed_write(c, NAMES[finder], 0, bytes_slice(&b));
     bytes_drop(&b);
     return err;
 }
 
 enum err damage_remove(struct bucket_call *c)
 {
-    return bucket_remove(c, DAMAGE_NAME);
+    return bucket_remove(c, NAMES[FOUND_BY_AUDIT]);
 }

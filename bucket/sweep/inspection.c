@@ -20,7 +20,7 @@ static enum err inspect_point(const struct inspection *inspection, const struct 
         err = audit_point(inspection->call, inspection->listed, &point, NULL, 0, &scratch, &audit);
     if (audit.why[0]) {
         damage_add_point(out, a, &point, &audit);
-        if (object_id_eq(id, &inspection->last_complete))
+        if (object_id_eq(id, &inspection->last_usable))
             out->point = point_number(id);
     }
     arena_drop(&scratch);
@@ -64,8 +64,8 @@ enum err inspect_roots(const struct inspection *inspection, struct arena *a, str
     enum err err = inspect_tiers(inspection, a, out);
 
     if (!err)
-        err = inspect_point(inspection, &inspection->last_complete, a, out);
-    if (!err && !object_id_eq(&inspection->newest, &inspection->last_complete))
+        err = inspect_point(inspection, &inspection->last_usable, a, out);
+    if (!err && !object_id_eq(&inspection->newest, &inspection->last_usable))
         err = inspect_point(inspection, &inspection->newest, a, out);
     if (!err)
         err = inspect_point(inspection, &inspection->without_receipt, a, out);

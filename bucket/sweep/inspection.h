@@ -1,7 +1,7 @@
 /* The sweeper's check that the bucket still has all objects that the cluster relies on. Those are the objects
  * of:
  * - the newest draft and the newest restore point, because the next point continues them;
- * - the last complete point, because a restore would take it;
+ * - the last usable point (format/point.h), because a restore would take it;
  * - the tiered records that the metadata names.
  *
  * Loop: the function blocks (store/bucket.h). */
@@ -14,8 +14,8 @@ struct inspection {
      * chosen. */
     const struct object_filter *listed;
     /* What to check: the newest draft (unfinished restore point), the newest restore point, and the last
-     * complete point. An id whose `kind` is 0 is skipped. */
-    struct object_id draft, newest, last_complete;
+     * usable point. An id whose `kind` is 0 is skipped. */
+    struct object_id draft, newest, last_usable;
     /* A restore point whose receipt (the object that confirms its upload) is missing. That point is checked
      * too, because the broker that wrote it still builds the next point on it. */
     struct object_id without_receipt;

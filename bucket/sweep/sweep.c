@@ -17,12 +17,13 @@
  *  2. Points and drafts are removed first. All other objects are removed only after them, and after the new
  *     state is in the bucket.
  *  3. No point of an older lineage is removed. The points of the newest lineage are removed from the oldest
- *     on, except for the last complete point.
- *  4. The last complete point and the newest point are removed only if the backup has been turned off for
+ *     on, except for the last usable point and the last complete point.
+ *  4. Those two points and the newest point are removed only if the backup has been turned off for
  *     backup.retention.ms.
  *  5. Any other object is removed only if it is doomed by the counts in the new state. */
 #include "bucket/sweep/sweep.h"
 #include "base/check.h"
+#include "base/compression/codec.h"
 #include "base/text/text.h"
 #include "bucket/sweep/hold.h"
 #include "bucket/sweep/inspection.h"
@@ -71,6 +72,11 @@ static bool has_point(const struct object_id *sorted, int n, const struct object
 static struct object_id newest_point(const struct sweep *s)
 {
     return s->points.n > 0 ? s->points.v[s->points.n - 1] : (struct object_id){0};
+}
+
+static bool is_last_point(const struct sweep *s, const struct object_id *id)
+{
+    return object_id_eq(id, &s->last.usable) || object_id_eq(id, &s->last.complete);
 }
 
 /* Remembers the outcome of the search for needed objects. An error doesn't end the cycle, but keeps the cycle
@@ -150,11 +156,13 @@ static void watch_state(struct sweep *s)
 
 /* Returns true if this cycle must check again whether known damage is over. That happens in the 1st, 2nd,
  * 4th, 8th … cycle with damage. It also happens at once if the report of the damage can't be read any more,
- * because only an audit may declare the damage over. */
+ * because only an audit may declare the damage over. A new report of `weir backup verify` needs an audit too. */
 static bool is_audit_due(const struct sweep *s)
 {
     const int64_t n = s->watch->n_damaged_cycles;
 
+    if (s->verified_hash != s->watch->verified_hash)
+        return true;
     if (n <= 0)
         return false;
     const bool is_power_of_two = (n & (n - 1)) == 0;
@@ -192,14 +200,25 @@ static enum err survey_during_hold(struct sweep *s, const struct image *image)
     return examine_folder(s, image, false);
 }
 
-/* Reads the hold, the report of damage and the state, and then examines as much of the folder as this cycle
+static enum err read_reports(struct sweep *s, const struct image *image)
+{
+    struct backup_damage verified;
+    const enum err err = damage_read(s->call, FOUND_BY_VERIFY, cluster_of(s, image), &s->arena, &verified);
+
+    if (err)
+        return err;
+    s->verified_hash = verified.why.len > 0 ? xxh3_64(verified.why) : s->watch->verified_hash;
+    return damage_read(s->call, FOUND_BY_AUDIT, cluster_of(s, image), &s->arena, &s->damage);
+}
+
+/* Reads the hold, the reports of damage and the state, and then examines as much of the folder as this cycle
  * needs. */
 static enum err survey(struct sweep *s, const struct image *image)
 {
     enum err err = sweep_read_hold(s->call, s->hold);
 
     if (!err)
-        err = damage_read(s->call, cluster_of(s, image), &s->arena, &s->damage);
+        err = read_reports(s, image);
     if (err)
         return err;
     s->had_damage = has_damage(s);
@@ -299,7 +318,9 @@ static enum err read_lineage(struct sweep *s, const struct image *image)
         err = point_read_receipt(s->call, &s->arena, &point);
     const bool is_known = !err && is_of_this_history(s, &point, image);
 
-    s->last_complete = point_is_partial(&point) ? point.last_complete : *newest;
+    s->last = (struct last_points){*newest, *newest};
+    if (!err)
+        err = point_find_last(s->call, &point, &s->last);
     if (!is_known)
         s->n_older = s->points.n;
     while (s->n_older < s->points.n && point_number(&s->points.v[s->n_older]) < point.lineage)
@@ -336,22 +357,26 @@ static void sort_out_drafts(struct sweep *s)
         *vector_add(&s->arena, drafts) = draft;
 }
 
-/* Looks among the expired points for a complete point that is later than s->last_complete. The writer of the
+/* Looks among the expired points for a usable or a complete point that is later than s->last. The writer of the
  * partial points may have missed such a point, if the bucket's listing hid the point then. That later point
  * is then the one that must not expire. */
-static enum err find_last_complete(struct sweep *s)
+static enum err find_later_last_points(struct sweep *s)
 {
     for (int i = s->first_kept - 1; i >= s->n_older; i--) {
         const struct object_id *id = &s->points.v[i];
         struct point_summary summary;
 
-        if (point_ids_compare(id, &s->last_complete) <= 0)
+        if (point_ids_compare(id, &s->last.complete) <= 0)
             break;
         const enum err err = point_read_summary(s->call, id, &summary);
         if (err)
             return err;
-        if (summary.is_known && !summary.is_partial)
-            s->last_complete = *id;
+        const bool is_complete = summary.is_known && !summary.is_partial;
+        const bool is_usable = is_complete || summary.is_nearly_complete;
+        if (is_complete)
+            s->last.complete = *id;
+        if (is_usable && point_ids_compare(id, &s->last.usable) > 0)
+            s->last.usable = *id;
     }
     return E_OK;
 }
@@ -363,7 +388,7 @@ static enum err find_roots(struct sweep *s, const struct image *image)
     if (err)
         return err;
     /* The reported point is asked for before the listing, so that the listing must show that point. */
-    s->complete_point = s->find_reported_point ? s->find_reported_point(s) : 0;
+    s->reported_point = s->find_reported_point ? s->find_reported_point(s) : 0;
     err = points_list(s->call, &s->arena, &s->points);
     if (!err && s->points.n > 0)
         err = read_lineage(s, image);
@@ -371,7 +396,7 @@ static enum err find_roots(struct sweep *s, const struct image *image)
         return err;
     find_first_kept(s);
     sort_out_drafts(s);
-    return find_last_complete(s);
+    return find_later_last_points(s);
 }
 
 /* ---- 3. mark what the roots need ---- */
@@ -384,7 +409,7 @@ static bool has_expired(const struct sweep *s, int i)
 
     if (is_of_older_lineage || is_within_retention)
         return false;
-    return s->is_backup_over || !object_id_eq(&s->points.v[i], &s->last_complete);
+    return s->is_backup_over || !is_last_point(s, &s->points.v[i]);
 }
 
 /* Returns an error if the restore point `id` exists, but the listing of the points has left it out. The
@@ -439,7 +464,7 @@ static bool has_unconfirmed_expired(const struct sweep *s, const struct object_i
         return false;
     if (s->is_backup_over)
         return true;
-    if (s->first_kept <= s->n_older || object_id_eq(id, &s->last_complete))
+    if (s->first_kept <= s->n_older || is_last_point(s, id))
         return false;
     return point_ids_compare(id, &s->points.v[s->first_kept - 1]) < 0;
 }
@@ -467,7 +492,9 @@ static enum err mark_roots(struct sweep *s, struct marking *m, const struct imag
     enum err err = check_listed(s, &s->state.newest_point);
 
     if (!err)
-        err = check_listed(s, &s->last_complete);
+        err = check_listed(s, &s->last.usable);
+    if (!err)
+        err = check_listed(s, &s->last.complete);
     if (err)
         return err;
     s->state.newest_point = newest_point(s);
@@ -556,12 +583,12 @@ static enum err list_objects(struct sweep *s, struct object_filter *listed, stru
 
 /* ---- 5. the audit ---- */
 
-/* Returns the point that the brokers report as the last complete one, if that point has lost its receipt.
+/* Returns the point that the brokers report as the last usable one, if that point has lost its receipt.
  * Otherwise returns an id whose `kind` is 0. */
 static struct object_id find_reported_without_receipt(const struct sweep *s)
 {
     for (int i = s->points.unconfirmed.n - 1; i >= 0; i--)
-        if (point_number(&s->points.unconfirmed.v[i]) == s->complete_point)
+        if (point_number(&s->points.unconfirmed.v[i]) == s->reported_point)
             return s->points.unconfirmed.v[i];
     return (struct object_id){0};
 }
@@ -569,7 +596,7 @@ static struct object_id find_reported_without_receipt(const struct sweep *s)
 /* Finds out which objects that the cluster relies on are lost, and puts the result into s->damage. */
 static enum err audit_roots(struct sweep *s, const struct object_filter *listed, const struct image *image)
 {
-    const bool is_complete_listed = has_point(s->points.v, s->points.n, &s->last_complete);
+    const bool is_usable_listed = has_point(s->points.v, s->points.n, &s->last.usable);
     struct inspection inspection = {.call = s->call,
                                     .listed = listed,
                                     .draft = s->draft,
@@ -578,18 +605,18 @@ static enum err audit_roots(struct sweep *s, const struct object_filter *listed,
 
     if (!s->is_backup_over) {
         inspection.newest = newest_point(s);
-        if (is_complete_listed)
-            inspection.last_complete = s->last_complete;
+        if (is_usable_listed)
+            inspection.last_usable = s->last.usable;
     }
     s->damage = (struct backup_damage){0};
     const enum err err = inspect_roots(&inspection, &s->arena, &s->damage);
 
-    /* A last complete point that is gone counts as damage only while the brokers still report that point. So
+    /* A last usable point that is gone counts as damage only while the brokers still report that point. So
      * removals go on after the operator has deleted such a point. */
-    const uint32_t listed_number = is_complete_listed ? point_number(&s->last_complete) : 0;
-    if (s->complete_point > listed_number) {
-        s->damage.point = s->complete_point;
-        s->damage.why = SLICE(arena_printf(&s->arena, "restore point %u isn't listed", s->complete_point));
+    const uint32_t listed_number = is_usable_listed ? point_number(&s->last.usable) : 0;
+    if (s->reported_point > listed_number) {
+        s->damage.point = s->reported_point;
+        s->damage.why = SLICE(arena_printf(&s->arena, "restore point %u isn't listed", s->reported_point));
     }
     s->is_audited = !err;
     return err;
@@ -615,7 +642,7 @@ static enum err publish_damage(struct sweep *s)
 {
     if (has_damage(s)) {
         s->watch->n_damaged_cycles = max(s->watch->n_damaged_cycles, 1);
-        return damage_write(s->call, s->state.cluster, &s->damage);
+        return damage_write(s->call, FOUND_BY_AUDIT, s->state.cluster, &s->damage);
     }
     if (s->had_damage || s->watch->n_damaged_cycles > 0) {
         const enum err err = damage_remove(s->call);
@@ -649,7 +676,7 @@ static void assert_may_remove(const struct sweep *s, const struct object_id *id)
         return;
     if (s->n_older > 0)
         ASSERT(point_ids_compare(id, &s->points.v[s->n_older - 1]) > 0); /* 3 */
-    if (s->first_kept < s->points.n && !object_id_eq(id, &s->last_complete))
+    if (s->first_kept < s->points.n && !is_last_point(s, id))
         ASSERT(point_ids_compare(id, &s->points.v[s->first_kept]) <= 0); /* 3 */
     else
         ASSERT(s->is_backup_over); /* 4 */
@@ -718,6 +745,7 @@ enum err sweep_conclude(struct sweep *s, const struct image *image)
 
         if (err)
             return err;
+        s->watch->verified_hash = s->verified_hash;
     }
     if (!s->has_news)
         return report_roots_err(s);

@@ -26,8 +26,8 @@
  *    faster than one.
  * 5. No writer may refer to a doomed object again, so a sweeper may pause for any time.
  * 6. An object whose name object_name() hasn't made is never touched.
- * 7. Only points of the newest lineage (format/point.h) expire. Its last complete point expires only when the
- *    backup has been turned off for the whole cluster.
+ * 7. Only points of the newest lineage (format/point.h) expire. Its last usable point and its last complete
+ *    point expire only when the backup has been turned off for the whole cluster.
  *
  * sweep.c asserts as much of these rules as one cycle can check. */
 #pragma once
@@ -41,6 +41,8 @@ struct sweep_watch {
     int64_t since;    /* the io_clock() time at which this broker has first seen `version` */
     /* How many cycles have found objects missing or damaged, since the last check that found none. */
     int64_t n_damaged_cycles;
+    uint64_t
+        verified_hash; /* identifies the last report of `weir backup verify` that an audit has followed */
 };
 
 struct sweep_amount {
@@ -64,7 +66,7 @@ struct sweep {
     struct sweep_settings settings;
     struct sweep_watch *watch;
     int64_t began; /* io_clock() just before the caller asked for the metadata for sweep_survey() */
-    /* Returns the number of the restore point that the brokers currently report as the last complete one, or
+    /* Returns the number of the restore point that the brokers currently report as the last usable one, or
      * 0 if there is none. May be NULL. */
     uint32_t (*find_reported_point)(const struct sweep *s);
 
@@ -98,12 +100,14 @@ struct sweep {
     /* The index in `points` of the first unexpired restore point of the cluster's current history (the newest
      * lineage). */
     int first_kept;
-    /* The draft (unfinished restore point) that is newer than all restore points, and the last complete
-     * restore point. Each has the `kind` 0 if there is none. */
-    struct object_id draft, last_complete;
-    /* The number of the last complete restore point, as find_reported_point() has returned it before the
+    /* The draft (unfinished restore point) that is newer than all restore points. Its `kind` is 0 if there is
+     * none. */
+    struct object_id draft;
+    struct last_points last;
+    /* The number of the last usable restore point, as find_reported_point() has returned it before the
      * bucket's points were listed. */
-    uint32_t complete_point;
+    uint32_t reported_point;
+    uint64_t verified_hash; /* identifies the report of `weir backup verify` that this cycle has read */
     bool had_damage, is_damage_the_error;
     bool is_backup_over; /* the backup has been turned off for backup.retention.ms */
     bool has_news;       /* `state` has changed, and has to be written */

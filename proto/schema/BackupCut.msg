@@ -17,6 +17,10 @@ request
     # The newest restore point that is known to be complete, as struct complete_point in broker/node/bucket_health.h.
     PointState  int8   0+  tag=2 default=-1
     PointAgeMs  int64  0+  tag=3
+    # With the survey and the hold: the partitions without a leader that the point does without, sorted. No step waits for their markers.
+    Skipped  []Skipped 0+  tag=4
+        TopicId    uuid   0+
+        Index      int32  0+
 
 response
     ErrorCode        int16        0+

@@ -94,6 +94,7 @@ response
         HasPoint          bool          0+
         PointAgeMs        int64         0+
         IsPointBroken     bool          0+  tag=0
+        HasBucket         bool          0+  tag=1
     # How many topics have restore.point, and the first of them.
     RestoringTopics     int32           0+  tag=26
     FirstRestoringTopic string          0+  tag=27 entity=topicName

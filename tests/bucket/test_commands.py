@@ -23,6 +23,13 @@ def stop_backup(cluster):
     cluster.weir("configs --alter --entity-type brokers --entity-default --add-config backup.interval.ms=0")
 
 
+def restart_without_bucket(node):
+    """Points are partial from then on."""
+    node.stop()
+    node.settings = [setting for setting in node.settings if not setting.startswith("bucket.")]
+    node.start()
+
+
 def is_pack_read(request):
     return request.method == "GET" and "/packs/" in request.path
 
@@ -94,8 +101,8 @@ def test_backup_asks_the_cluster_for_a_bucket_that_nothing_else_names(start_clus
     assert "complete" in weir("backup", "list", "--bucket", bucket.url, env=env).stdout
 
 
-def test_verify_advises_by_the_kind_of_loss(server, many_packs):
-    """--quick reads no pack that exists, so it finds only the missing one. Only damage needs a new generation."""
+def test_verify_notes_each_kind_of_loss_in_the_bucket(server, many_packs):
+    """--quick reads no pack that exists, so it finds only the missing one."""
     def verify(*words, code=1):
         server.requests.clear()
         return weir("backup", "verify", *words, *server.flags, code=code)
@@ -104,11 +111,12 @@ def test_verify_advises_by_the_kind_of_loss(server, many_packs):
     intact = server.contents[first]
     server.contents[first] = intact[:-1] + bytes([intact[-1] ^ 1])
     assert "has all its objects" in verify("--quick", code=0).stdout and not any(map(is_pack_read, server.requests))
-    assert "backup.generation" in verify().stderr
+    assert "wasn't told" in verify("--dry-run").stderr and not any(name.endswith("sweep/verified") for name in server.contents)
+    assert "noted in the bucket" in verify().stderr
     server.contents[first] = intact
     del server.contents[second]
     for done in (verify(), verify("--quick")):
-        assert "t-0 lacks offsets 1 to 1" in done.stdout and "by itself" in done.stderr and "backup.generation" not in done.stderr
+        assert "t-0 lacks offsets 1 to 1" in done.stdout and "noted in the bucket" in done.stderr
 
 
 def test_a_deleted_topic_is_found_with_a_few_requests(start_cluster, server):
@@ -163,19 +171,32 @@ def test_the_operator_chooses_among_lineages(start_cluster, server):
 
 
 def test_a_complete_point_is_preferred(start_cluster, server):
-    """A partition has lost its only replica, so points are partial. A topic that only they have is restored only on request."""
+    """A broker has no bucket, so points are partial. A topic that only they have is restored only on request."""
     cluster = start_cluster(*QUICK, bucket=server)
     clients.create_topic(cluster, "old", assignment=[[3]])
     await_point(server, cluster)
-    cluster.node(3).stop()
+    restart_without_bucket(cluster.node(3))
     until("points are partial", lambda: listed(server)[-1]["state"] == "partial")
     clients.create_topic(cluster.node(1), "young", assignment=[[1]])
     until("a point has the new topic", lambda: listed(server)[-1]["topics"] == 2)
-    complete = max(point["point"] for point in listed(server) if point["state"] == "complete")
-    assert f"Point {complete} is the newest complete one" in weir("backup", "verify", *server.flags).stdout
+    complete = max(point["point"] for point in listed(server) if point["state"] != "partial")
+    assert f"A restore takes point {complete}." in weir("backup", "verify", *server.flags).stdout
     restore = ["restore", "--dry-run", "--as", "copy", "-b", cluster.node(1).bootstrap, *server.flags, "--topic"]
     assert f"Point {complete} of" in weir(*restore, "old").stdout
     assert re.search(r"young is only in partial restore points.*\n  --point \d+ ", weir(*restore, "young", code=1).stderr)
+
+
+def test_the_commands_find_their_folder_through_any_brokers(start_cluster, bucket):
+    """The bucket has two clusters, and the first broker has no bucket.url. The next broker writes the points."""
+    other, cluster = start_cluster(*QUICK, *ALONE, nodes=1), start_cluster(*QUICK)
+    await_point(bucket, other)
+    restart_without_bucket(cluster.node(1))
+    await_point(bucket, cluster)
+    assert json.loads(cluster.weir("backup verify --json").stdout)["intact"]
+    assert json.loads(cluster.weir("backup verify --json", "--bucket", bucket.url).stdout)["intact"]
+    assert cluster.id in json.loads(cluster.weir("bucket status --json").stdout)["folder"]
+    cluster.weir("bucket hold")
+    assert f"{cluster.id}/sweep/hold" in bucket.objects()
 
 
 def test_partial_points_are_offered_where_they_help(start_cluster, server):
@@ -189,7 +210,7 @@ def test_partial_points_are_offered_where_they_help(start_cluster, server):
         clients.create_topic(cluster, topic, assignment=[[broker]])
     write(cluster, "lost", [0])
     await_point(server, cluster)
-    cluster.node(3).stop()
+    restart_without_bucket(cluster.node(3))
     until("points are partial", lambda: listed(server)[-1]["state"] == "partial")
     weir("topics", "--delete", "--topic", "gone", "-b", cluster.node(1).bootstrap)
     until("a point lacks the deleted topic", lambda: listed(server)[-1]["topics"] == 2)
@@ -202,6 +223,7 @@ def test_partial_points_are_offered_where_they_help(start_cluster, server):
     for node in cluster.nodes:
         node.replace_disk()
     last = listed(server)[-1]["point"]
+    cluster.node(3).settings += [setting for setting in cluster.node(1).settings if setting.startswith("bucket.")]
     cluster.start()
     until("a new lineage begins", lambda: listed(server)[-1]["lineage"])
     assert re.search(rf"lineage 0, .*\n  --point {last} +lineage 0, .*, partial\n", plan(code=1))

@@ -180,6 +180,31 @@ def test_an_owner_that_was_paused_continues_the_newest_point(start_cluster, buck
     assert len(numbers) - len(set(numbers)) <= 3
 
 
+@pytest.mark.parametrize("folder", ["packs", "pages", "snapshots"])
+@pytest.mark.parametrize("harm", ["lost", "damaged"])
+def test_the_cluster_uploads_again_what_verify_finds(start_cluster, bucket, folder, harm):
+    """No sweep is due. Only the harmed topic's records are uploaded again."""
+    def packs_with(word):
+        return [path for path in bucket.path.glob("*/packs/*/[!.]*") if word in path.read_bytes()]
+
+    cluster = start_cluster("backup.interval.ms=200", nodes=1)
+    for topic, value in (("t", "precious"), ("other", "untouched")):
+        clients.create_topic(cluster, topic)
+        cluster.weir("produce", topic, "--compression-codec", "none", input=f"{value}\n")
+        await_points(bucket)
+    for path in packs_with(b"precious") if folder == "packs" else [p for p in bucket.path.glob(f"*/{folder}/**/[!.]*") if p.is_file()]:
+        if harm == "lost":
+            path.unlink()
+        else:
+            path.write_bytes(bytes(byte ^ 1 for byte in path.read_bytes()))
+    assert not verify(bucket)["intact"]
+    await_points(bucket)
+    until("a new point is intact", lambda: weir("backup", "verify", "--dry-run", "--bucket", bucket.url, code=None).returncode == 0)
+    assert folder == "pages" or len(packs_with(b"untouched")) == 1
+    assert "records: " in cluster.weir("restore --topic t --as copy --yes").stdout
+    assert cluster.weir("consume copy --from-beginning --to-end").stdout == "precious\n"
+
+
 def test_a_new_generation_mends_a_damaged_backup(start_cluster, bucket):
     """The base has several packs."""
     cluster = start_cluster("backup.interval.ms=200", nodes=1)
@@ -187,7 +212,7 @@ def test_a_new_generation_mends_a_damaged_backup(start_cluster, bucket):
     write(cluster, [0] * 50, value=bytes(900000))
     await_points(bucket)
     next(bucket.path.glob("*/packs/*/*")).unlink()
-    assert not verify(bucket)["intact"]
+    weir("backup", "verify", "--dry-run", "--bucket", bucket.url, code=1)
     cluster.weir("configs", "--alter", "--entity-type", "brokers", "--entity-default", "--add-config", "backup.generation=1")
     await_points(bucket)
     result = verify(bucket)
@@ -214,7 +239,7 @@ def test_a_lost_pack_is_replaced_without_an_operator(start_cluster, bucket):
 
 
 def test_every_broker_reports_the_age_of_the_last_complete_point(start_cluster, bucket):
-    """It grows while a partition has no leader, although partial points go on. A broker without the bucket is named."""
+    """It stays low while a user's partition has no leader. It grows while a broker has no bucket, although partial points go on."""
     cluster = start_cluster("backup.interval.ms=200", *SMALL)
     cluster.stop()
     for node in cluster.nodes:
@@ -224,12 +249,20 @@ def test_every_broker_reports_the_age_of_the_last_complete_point(start_cluster, 
     await_points(bucket)
     until("all brokers know a recent point", lambda: all(point_age(node) < 1 for node in cluster.nodes))
     cluster.node(3).kill()
-    until("partial points go on", lambda: "t-0 has no leader; partial points go on" in status(cluster))
-    until("the other brokers report the age", lambda: all(point_age(node) > 1 for node in cluster.nodes[:2]))
+    until("points go on", lambda: "t-0 has no leader; the points lack only" in status(cluster))
+    await_points(bucket, 10)
+    until("the other brokers know a recent point", lambda: all(point_age(node) < 1 for node in cluster.nodes[:2]))
+    until("the status shows that point", lambda: "the point that a restore would take is 0 s old" in status(cluster))
     cluster.node(3).settings = [setting for setting in cluster.node(3).settings if not setting.startswith("bucket.")]
     cluster.start()
     until("the status names it", lambda: "broker 3 has no bucket.url" in status(cluster))
     assert point_age(cluster.node(3)) is None
+    until("partial points go on", lambda: "partial points go on" in status(cluster))
+    until("the other brokers report the age", lambda: all(point_age(node) > 1 for node in cluster.nodes[:2]))
+
+
+def test_status_says_that_the_backup_is_off(lone_node):
+    assert "the backup is off" in lone_node.weir("status").stdout
 
 
 def test_the_first_backup_can_be_throttled(start_cluster, bucket):

@@ -8,6 +8,7 @@ import pytest
 from confluent_kafka import TopicPartition
 
 from bucket.buckets import WatchedBucket, await_point
+from bucket.test_commands import restart_without_bucket
 from bucket.test_restore import ACLS, ALONE, QUICK, burn_down, commit, committed, numbers, objects_of, read, write
 from harness import clients, wire
 from harness.cleanup import at_end
@@ -261,18 +262,64 @@ def test_the_plan_refuses_records_that_cannot_fit(tmp_path, start_cluster, bucke
         assert opened_topics(new.weir("restore --yes --exclude large").stdout) == ["small"]
 
 
-def test_a_partial_point_is_restored_only_by_its_number(start_cluster, bucket):
-    """One partition has lost its leader. The group has passed the end that the partial point has for that partition."""
-    def plan_for(*words):
-        return new.weir("restore --dry-run", "--cluster-id", old.id, *words).stdout
-
+def test_a_partition_without_a_leader_sets_no_other_topic_back(start_cluster, bucket):
+    """A commit waits for ever for that partition. The group has passed the end that the point has for it."""
     old, new = start_cluster(*QUICK), start_cluster(*QUICK, *ALONE, nodes=1)
     clients.create_topic(old, "stale")
     clients.create_topic(old, "fresh", 1, 3)
     write(old, "stale", range(3))
     commit(old, "g", "stale", 1)
+    producer = clients.producer(old, {"transactional.id": "careless"})
+    producer.init_transactions(LIMIT)
+    producer.begin_transaction()
+    producer.produce("stale", "3")
+    producer.produce("fresh", "0")
+    assert producer.flush(LIMIT) == 0
     await_point(bucket, old)
     clients.leader_of(old, "stale", 0).stop()
+    producer.commit_transaction(LIMIT)
+    write(old, "fresh", [1])
+    commit_anywhere(old, "g", "stale", 7)
+    await_point(bucket, old)
+    burn_down(old)
+
+    output = " ".join(new.weir("restore --yes", "--cluster-id", old.id).stdout.split())
+    assert "are older in this point, because partitions had no leader: stale (partition 0)." in output
+    assert "A transaction that wrote to one of those partitions may lack its records there" in output
+    assert (numbers(new, "fresh"), numbers(new, "stale")) == ([0, 1], [0, 1, 2])
+    assert committed(new, "g", "stale") in (4, 5)  # the end, before or after the marker that aborts the open transaction
+
+
+def test_the_plan_names_the_point_that_has_what_a_stale_partition_lacks(start_cluster, bucket):
+    """A new generation uploads everything again, which a partition without a leader can't."""
+    cluster = start_cluster(*QUICK)
+    clients.create_topic(cluster, "stale", assignment=[[3]])
+    write(cluster, "stale", range(3))
+    await_point(bucket, cluster)
+    cluster.node(3).stop()
+    cluster.node(1).weir("configs --alter --broker-defaults --add-config backup.generation=1")
+    await_point(bucket, cluster)
+    plan = cluster.node(1).weir("restore --dry-run --topic stale --as copy").stdout
+    point = re.search(r"has records of stale-0 that this point lacks. `--topic stale --point (\d+)`", plan)[1]
+    cluster.node(1).weir("restore --yes --topic stale --as copy", "--point", point)
+    assert numbers(cluster.node(1), "copy") == [0, 1, 2]
+
+
+def test_a_partial_point_is_restored_only_by_its_number(start_cluster, bucket):
+    """One partition's leader has no bucket. The group has passed the end that the partial point has for that partition."""
+    def plan_for(*words):
+        return new.weir("restore --dry-run", "--cluster-id", old.id, *words).stdout
+
+    old, new = start_cluster(*QUICK, *ALONE, "offsets.topic.num.partitions=1"), start_cluster(*QUICK, *ALONE, nodes=1)
+    clients.create_topic(old, "first")
+    commit_anywhere(old, "g", "first", 0)
+    healthy = clients.leader_of(old, "__consumer_offsets", 0)
+    failing = next(node for node in old.nodes if node is not healthy)
+    clients.create_topic(old, "stale", assignment=[[failing.id]])
+    clients.create_topic(old, "fresh", assignment=[[healthy.id]])
+    write(old, "stale", range(3))
+    await_point(bucket, old)
+    restart_without_bucket(failing)
     write(old, "fresh", [1])
     commit_anywhere(old, "g", "stale", 7)
     await_point(bucket, old)
@@ -281,7 +328,7 @@ def test_a_partial_point_is_restored_only_by_its_number(start_cluster, bucket):
     newest = re.search(r"are partial: .* `--point (\d+)`", plan_for())[1]
     assert "This point is partial" not in plan_for() + plan_for("--point", "0s")
     output = new.weir("restore --yes", "--cluster-id", old.id, "--point", newest).stdout
-    assert "part of a transaction" in output and re.search(r"stale, .*: stale-0\.", output)
+    assert "part of a transaction" in output and re.search(r"stale, .*: .*stale-0", output)
     assert (numbers(new, "fresh"), numbers(new, "stale"), committed(new, "g", "stale")) == ([1], [0, 1, 2], 3)
 
 

@@ -3,6 +3,7 @@
 #include "base/text/units.h"
 #include "bucket/format/snapshot.h"
 #include "bucket/store/jobs.h"
+#include "bucket/sweep/damage.h"
 #include "tools/backup/points.h"
 #include "tools/backup/target.h"
 #include "tools/backup/verify.h"
@@ -13,7 +14,7 @@
 /* clang-format off */
 const struct flag flags_backup[] = {
     ACTION("list", "list the restore points, the oldest first"),
-    ACTION("verify", "read all that a point needs, and show what is missing or damaged"),
+    ACTION("verify", "read all that a point needs, show what is missing or damaged, and have the cluster upload that again"),
     ACTION("delete", "give up a point before it expires, or an old lineage"),
     FLAG_POINT,
     {"quick", 0, FLAG_BOOL, NULL, NULL, NULL, "verify only that all objects exist, and download no records"},
@@ -21,7 +22,7 @@ const struct flag flags_backup[] = {
     FLAGS_BUCKET("bucket.url of --config, or else of the cluster that -b or WEIR_BOOTSTRAP_SERVERS names"),
     FLAG_DRY_RUN,
     FLAG_YES,
-    {"bootstrap-server", 'b', FLAG_TEXT, "HOST:PORT,...", NULL, NULL, "ask these brokers for bucket.url; the environment variable WEIR_BOOTSTRAP_SERVERS sets the default"},
+    {"bootstrap-server", 'b', FLAG_TEXT, "HOST:PORT,...", NULL, NULL, "ask these brokers for bucket.url and the cluster's id; the environment variable WEIR_BOOTSTRAP_SERVERS sets the default"},
     {"command-config", 'c', FLAG_TEXT, "FILE", NULL, NULL, "a file with settings of the client, such as TLS and SASL; WEIR_COMMAND_CONFIG sets the default"},
     FLAGS_TOOL,
     {0},
@@ -58,6 +59,8 @@ static const char *state_text(const struct point_summary *s)
 {
     if (!s->is_known)
         return NULL;
+    if (s->is_nearly_complete)
+        return "nearly-complete";
     return s->is_partial ? "partial" : "complete";
 }
 
@@ -119,6 +122,9 @@ struct verifier {
     struct tool *t;
     struct image *image; /* the point's metadata, for the topics' names; NULL if the metadata is lost */
     bool has_losses, has_kind[LOSS_KINDS];
+    const struct restore_point *point;
+    int64_t *lost_ends; /* for each of point->partitions: the offset after its last lost record, or 0 */
+    bool is_snapshot_lost;
     int64_t next_progress; /* the io_clock() time at which the progress is next shown */
     bool shows_progress;
 };
@@ -144,7 +150,9 @@ static void print_loss(struct verification *v, struct loss loss)
         const struct image_topic *topic =
             verifier->image ? image_topic_by_id(verifier->image, p->topic) : NULL;
         char id[UUID_TEXT_LEN + 1];
+        int64_t *lost_end = &verifier->lost_ends[p - verifier->point->partitions.v];
 
+        *lost_end = max(*lost_end, loss.end);
         uuid_text(p->topic, id);
         row_text(r, "topic", topic ? topic->name : SLICE(id));
         row_int(r, "partition", p->index);
@@ -178,6 +186,7 @@ static enum err find_losses(struct verifier *verifier, const struct restore_poin
 
     free_list_init(&fl, verifier->t->heap);
     enum err err = bucket_snapshot_read(v->call, &point->snapshot, &fl, &verifier->image);
+    verifier->is_snapshot_lost = object_is_lost(err);
     if (object_is_lost(err)) {
         print_loss(v, (struct loss){.kind = err == E_NOENT ? LOSS_MISSING : LOSS_DAMAGED,
                                     .why = arena_printf(&verifier->t->arena, "the metadata is lost: %s",
@@ -210,34 +219,86 @@ static void add_choice(struct tool *t, const struct folder_points *points, const
                      "lineage {lineage}.\n");
     if (point_is_partial(point))
         row_print(r, "Point {point} is partial: {partial}.\n");
-    else if (!flag_given(&t->flags, "point") && newest > point_number(&point->id))
-        row_print(
-            r,
-            "Point {point} is the newest complete one. The later ones, up to {newestPoint}, are partial.\n");
+    if (!flag_given(&t->flags, "point") && newest > point_number(&point->id))
+        row_print(r, "A restore takes point {point}. The later ones, up to {newestPoint}, are partial.\n");
 }
 
-/* Fails the command, with a remedy for each kind of loss that was found. */
-static void advise(const struct verifier *verifier, const struct object_id *id)
+/* Returns true if the partition `p` of the newest point still needs records that the verified point has lost. */
+static bool needs_lost_records(const struct verifier *verifier, const struct point_partition *p)
 {
-    static const char *const REMEDIES[LOSS_KINDS] = {
-        [LOSS_MISSING] = "A running cluster notices lost objects by itself, and uploads again what its "
-                         "brokers still have.",
-        [LOSS_DAMAGED] = "The cluster doesn't notice damage inside an object, and later points share it: "
-                         "raise backup.generation, to upload the records again.",
-        [LOSS_DAMAGED_TIERED] =
-            "Damage among tiered records also reaches consumers, once the brokers have "
-            "deleted their copies. If a replica still has all records of the damaged object (`weir "
-            "get-offsets --time earliest-local` shows where its disk begins), remove that object from the "
-            "bucket, and the replica uploads it again."};
-    const char *remedies = "";
+    const struct point_partition *verified = point_find_partition(verifier->point, p->topic, p->index);
 
-    for (int kind = 0; kind < LOSS_KINDS; kind++)
-        if (verifier->has_kind[kind])
-            remedies = arena_printf(&verifier->t->arena, "%s %s", remedies, REMEDIES[kind]);
+    if (!verified || !p->chain || verified->chain != p->chain)
+        return false;
+    return verifier->lost_ends[verified - verifier->point->partitions.v] > p->runs_from;
+}
+
+/* Writes the losses into the bucket, where a running cluster finds them (bucket/sweep/damage.h). The cluster may
+ * not have heeded the previous report yet, so what still matters of that report is kept. */
+static enum err report_losses(const struct verifier *verifier, const struct object_id *newest_id)
+{
+    const struct restore_point *point = verifier->point;
+    const uint32_t cluster = point->id.stamp.cluster;
+    struct bucket_call *c = verifier->verification.call;
+    struct arena *a = &verifier->t->arena;
+    struct restore_point newest;
+    struct backup_damage earlier;
+
+    /* A point that can't be read continues nothing, so the verified point stands in for it. */
+    if (point_read(c, newest_id, a, &newest) != E_OK)
+        newest = *point;
+    const enum err err = damage_read(c, FOUND_BY_VERIFY, cluster, a, &earlier);
+    if (err)
+        return err;
+
+    /* The time makes each report differ from the previous one. */
+    struct backup_damage damage = {
+        .point = point_is_usable(point) ? point_number(&point->id) : 0,
+        .why =
+            SLICE(arena_printf(a, "`weir backup verify` has found restore point %u damaged, at %s",
+                               point_number(&point->id), backup_time_text(a, io_wall_ms(verifier->t->io))))};
+    each (p, newest.partitions)
+        if (needs_lost_records(verifier, p) || damage_has_chain(&earlier, p->chain))
+            *vector_add(a, &damage.chains) = p->chain;
+    damage_sort_chains(&damage);
+    if (verifier->is_snapshot_lost)
+        *vector_add(a, &damage.objects) = point->snapshot.v[0].id;
+    if (damage_has_object(&earlier, &newest.snapshot.v[0].id))
+        *vector_add(a, &damage.objects) = newest.snapshot.v[0].id;
+    return damage_write(c, FOUND_BY_VERIFY, cluster, &damage);
+}
+
+/* Tells the cluster of the losses, and returns a sentence about that for the operator. */
+static const char *tell_cluster(const struct verifier *verifier, const struct folder_points *points)
+{
+    const struct object_id *newest =
+        points->all.n > 0 ? &points->all.v[points->all.n - 1] : &verifier->point->id;
+
+    if (flag_given(&verifier->t->flags, "dry-run"))
+        return "The cluster wasn't told, because of --dry-run.";
+    if (report_losses(verifier, newest) == E_OK)
+        return "The losses are noted in the bucket, so a running cluster uploads again what its brokers "
+               "still have.";
+    return arena_printf(
+        &verifier->t->arena, "The cluster couldn't be told (%s). It notices missing objects by itself%s.",
+        verifier->verification.call->why,
+        verifier->has_kind[LOSS_DAMAGED] ? ", but for damaged ones, raise backup.generation" : "");
+}
+
+/* Fails the command, and says what happens next. */
+static void advise(const struct verifier *verifier, const struct folder_points *points)
+{
+    static const char ABOUT_TIERS[] =
+        " Damage among tiered records also reaches consumers, once the brokers have "
+        "deleted their copies. If a replica still has all records of the damaged object (`weir "
+        "get-offsets --time earliest-local` shows where its disk begins), remove that object from the "
+        "bucket, and the replica uploads it again.";
+
     tool_fail(verifier->t,
               "restore point %u is damaged; put these objects back if the bucket keeps versions, or try "
-              "another point.%s",
-              point_number(id), remedies);
+              "another point. %s%s",
+              point_number(&verifier->point->id), tell_cluster(verifier, points),
+              verifier->has_kind[LOSS_DAMAGED_TIERED] ? ABOUT_TIERS : "");
 }
 
 static void verify(struct backup_source *s, const struct folder_points *points)
@@ -257,6 +318,8 @@ static void verify(struct backup_source *s, const struct folder_points *points)
         return;
     if (!backup_source_check(s, point_read_receipt(&s->call, &t->arena, &point)))
         return;
+    verifier.point = &point;
+    verifier.lost_ends = arena_array(&t->arena, int64_t, point.partitions.n);
     row_begin(r, NULL);
     add_point_fields(t, &id);
     add_choice(t, points, &point);
@@ -274,7 +337,7 @@ static void verify(struct backup_source *s, const struct folder_points *points)
                                 "internal topics: {partitions}. Records: {bytes}.\n");
     row_end(r);
     if (backup_source_check(s, err) && verifier.has_losses)
-        advise(&verifier, &id);
+        advise(&verifier, points);
 }
 
 /* ---- delete ---- */
@@ -372,28 +435,18 @@ static bool names_a_time(struct tool *t)
            !object_name_parse(text, &(struct object_id){0});
 }
 
-/* If no flag names the bucket and brokers are known, makes the cluster's bucket.url the default of --bucket.
- * The packaged settings win over WEIR_BOOTSTRAP_SERVERS, but not over -b, because the command must work on a
- * node while the cluster is down. */
-static bool ask_cluster_for_bucket(struct tool *t)
+/* Takes the defaults of --bucket and --cluster-id from the cluster, if brokers are known. */
+static bool ask_cluster_for_folder(struct tool *t)
 {
-    struct backup_settings packaged = {0};
-
-    if (!flag_text(&t->flags, "bootstrap-server") || backup_flags_name_bucket(t))
+    if (!flag_text(&t->flags, "bootstrap-server"))
         return true;
-    if (!flag_given(&t->flags, "bootstrap-server") && !backup_add_source_settings(t, &packaged))
-        return false;
-    each_value (line, packaged)
-        if (slice_starts_with(SLICE(line), "bucket.url="))
-            return true;
+    const bool asks_for_url = backup_needs_url_of_cluster(t);
+    const bool asks_for_id =
+        !flag_given(&t->flags, "cluster-id") && (asks_for_url || flag_given(&t->flags, "bootstrap-server"));
 
-    const char *url = NULL;
-    if (session_begin(t))
-        url = backup_ask_cluster_for_url(t);
-    if (url && !*url)
-        tool_fail(t, "the cluster has no bucket.url; name a bucket with --bucket URL");
-    flag_set_default(&t->flags, "bucket", url);
-    return !t->ended;
+    if (t->ended || !(asks_for_url || asks_for_id) || !session_begin(t))
+        return !t->ended;
+    return backup_take_folder_of_cluster(t, asks_for_url);
 }
 
 typedef void (*action_fn)(struct backup_source *s, const struct folder_points *points);
@@ -427,7 +480,7 @@ void cmd_backup(struct tool *t)
         tool_usage(t, "delete takes no time; give --point a number from `weir backup list`");
     else if (action != delete_points && flag_given(&t->flags, "lineage"))
         tool_usage(t, "only delete takes --lineage; choose a point of a lineage with --point");
-    if (t->ended || !ask_cluster_for_bucket(t))
+    if (t->ended || !ask_cluster_for_folder(t))
         return;
     t->world->interruptible(t->world->arg);
     if (!backup_source_open(t, &source))

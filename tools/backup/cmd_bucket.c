@@ -13,11 +13,14 @@
 #include "proto/schema/DescribeCluster.h"
 #include "tools/admin/cmd_cluster.h"
 #include "tools/backup/overlap.h"
+#include "tools/backup/target.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/metadata/live.h"
 #include "tools/metadata/walk.h"
 #include <inttypes.h>
+
+#define LOCAL_CONTROLLER "localhost:9093"
 
 /* clang-format off */
 const struct flag flags_bucket[] = {
@@ -27,11 +30,11 @@ const struct flag flags_bucket[] = {
     ACTION("release", "end a hold"),
     ACTION("free", "make room in a full bucket: give up the backup of a deleted topic at once"),
     {"topic", 0, FLAG_TEXT, "TOPIC", NULL, NULL, "free: a topic that was deleted, or has backup.enable=false"},
-    {"bootstrap-controller", 'C', FLAG_TEXT, "HOST:PORT,...", "localhost:9093", NULL, "one or more controllers of the cluster"},
+    {"bootstrap-controller", 'C', FLAG_TEXT, "HOST:PORT,...", NULL, NULL, "one or more controllers of the cluster; by default those that the brokers of -b name, or else " LOCAL_CONTROLLER},
     FLAGS_CONNECTION,
     {"replace", 0, FLAG_BOOL, NULL, NULL, NULL, "reattach without asking the brokers, even if that deletes records which were produced since"},
     {"give-up-forgotten", 0, FLAG_BOOL, NULL, NULL, NULL, "release: also if `status` lists forgotten records, which are then removed"},
-    FLAGS_BUCKET("bucket.url of --config"),
+    FLAGS_BUCKET("bucket.url of --config, or else of the cluster that -b names"),
     FLAG_DRY_RUN,
     FLAG_YES,
     FLAGS_TOOL,
@@ -47,6 +50,14 @@ struct comparison {
     struct sweep sweep;
     struct forgotten_tiers forgotten;
 };
+
+/* Returns true if -b or WEIR_BOOTSTRAP_SERVERS names brokers. Without them, the command needs no running
+ * broker. */
+static bool names_brokers(struct tool *t)
+{
+    return flag_given(&t->flags, "bootstrap-server") ||
+           strcmp(flag_text(&t->flags, "bootstrap-server"), "localhost:9092") != 0;
+}
 
 /* Returns why the forgotten records can't be reattached, with advice. Returns NULL if they can. */
 static const char *find_obstacle(const struct image *image, const struct forgotten_tier *f)
@@ -193,9 +204,12 @@ static bool ensure_hold(struct backup_source *s, const char *reason)
  * old disks. */
 static void hold(struct tool *t)
 {
+    const bool asks_cluster = names_brokers(t) && backup_needs_url_of_cluster(t);
     struct backup_source s;
 
-    if (!backup_source_open(t, &s))
+    if (asks_cluster && session_begin(t))
+        (void)backup_take_folder_of_cluster(t, true);
+    if (t->ended || !backup_source_open(t, &s))
         return;
     if (screen_confirm(t, CONFIRM_AT_TERMINAL, "%s will keep all objects, and grow.",
                        bucket_url(s.call.bucket)) &&
@@ -421,6 +435,16 @@ static void free_topic(struct comparison *comparison)
 
 /* ---- the cluster and its folder ---- */
 
+/* Makes the brokers' bucket.url the default of --bucket. The session returns to the controllers afterwards. */
+static void ask_brokers_for_bucket(struct tool *t)
+{
+    const char *controllers = t->options.bootstrap;
+
+    if (session_move(t, flag_text(&t->flags, "bootstrap-server"), false) &&
+        backup_take_folder_of_cluster(t, true))
+        (void)session_move(t, controllers, true);
+}
+
 /* Opens the folder of the cluster that the controllers belong to. Comparing their metadata with another
  * cluster's folder would make all its objects look unneeded. */
 static bool open_folder_of_cluster(struct tool *t, struct backup_source *out)
@@ -433,6 +457,8 @@ static bool open_folder_of_cluster(struct tool *t, struct backup_source *out)
     const char *id = arena_str(&t->arena, cluster->cluster_id);
     if (given && strcmp(given, id) != 0)
         tool_usage(t, "these controllers belong to the cluster %s, not to %s", id, given);
+    if (!t->ended && names_brokers(t) && backup_needs_url_of_cluster(t))
+        ask_brokers_for_bucket(t);
     flag_set_default(&t->flags, "cluster-id", id);
     return !t->ended && backup_source_open(t, out);
 }
@@ -445,6 +471,8 @@ static void compare_with_cluster(struct tool *t, void (*action)(struct compariso
     struct meta_location place;
     struct meta_walk walk;
 
+    if (!names_brokers(t))
+        flag_set_default(&t->flags, "bootstrap-controller", LOCAL_CONTROLLER);
     if (!meta_live_open(t, &place) || !meta_walk_open(&walk, t, &place, META_END, false))
         return;
     struct image *image = meta_walk_to(&walk, META_END);

@@ -17,10 +17,10 @@ static int find_older(const struct point_ids *points, int end, int64_t number)
 
 /* What a point says about its place among the other points. */
 struct place {
-    bool is_known, is_partial;
+    bool is_known, is_usable;
     uint32_t lineage;
-    /* Only for a partial point: the last complete point before it has a number below this one. */
-    int64_t complete_below;
+    /* Only if the point isn't usable: the last usable point before it has a number below this one. */
+    int64_t usable_below;
 };
 
 /* Reads the place of the point `id`. If the point can't be read, its receipt stands in. That is no error
@@ -33,16 +33,16 @@ static bool read_place(struct backup_source *s, const struct object_id *id, stru
     arena_init(&a, s->t->heap, SIZE_MAX);
     enum err err = point_read(&s->call, id, &a, &point);
     if (!err) {
-        const int64_t complete_below =
-            point.last_complete.kind ? point_number(&point.last_complete) + 1LL : 0;
+        const int64_t usable_below = point.last_complete.kind ? point_number(&point.last_complete) + 1LL : 0;
 
-        *out = (struct place){true, point_is_partial(&point), point.lineage, complete_below};
+        *out = (struct place){true, point_is_usable(&point), point.lineage, usable_below};
     } else if (object_is_lost(err) || err == E_UNSUPPORTED_VERSION) {
         struct point_summary summary;
 
         err = point_read_summary(&s->call, id, &summary);
+        const bool is_usable = !summary.is_partial || summary.is_nearly_complete;
         if (!err)
-            *out = (struct place){summary.is_known, summary.is_partial, summary.lineage, point_number(id)};
+            *out = (struct place){summary.is_known, is_usable, summary.lineage, point_number(id)};
     }
     arena_drop(&a);
     return backup_source_check(s, err);
@@ -71,16 +71,16 @@ bool backup_list_points(struct backup_source *s, struct folder_points *out)
     return true;
 }
 
-/* Returns the index of the newest complete point at or before the index `at`. Returns -1 if there is none, or
- * after printing an error. A partial point names the last complete point, so the search jumps there. */
-static int find_complete(struct backup_source *s, const struct point_ids *points, int at)
+/* Returns the index of the newest usable point at or before the index `at`. Returns -1 if there is none, or
+ * after printing an error. Any other point names the last usable point, so the search jumps there. */
+static int find_usable(struct backup_source *s, const struct point_ids *points, int at)
 {
     struct place place = {0};
 
     while (at >= 0 && read_place(s, &points->v[at], &place)) {
-        if (!place.is_partial)
+        if (place.is_usable)
             return at;
-        at = find_older(points, at, place.complete_below);
+        at = find_older(points, at, place.usable_below);
     }
     return -1;
 }
@@ -141,11 +141,11 @@ bool backup_find_point(struct backup_source *s, const struct folder_points *poin
         return false;
     }
     *out = all->v[at];
-    if (number < 0) { /* Only a number can choose a partial point while there is a complete one. */
-        const int complete = find_complete(s, all, at);
+    if (number < 0) { /* Only a number can choose another point while there is a usable one. */
+        const int usable = find_usable(s, all, at);
 
-        if (complete >= 0)
-            *out = all->v[complete];
+        if (usable >= 0)
+            *out = all->v[usable];
     }
     return !t->ended;
 }
@@ -317,21 +317,21 @@ struct candidates {
     VECTOR(struct candidate);
 };
 
-/* Adds the newest complete point of the lineage whose index is above `after`, and at most `newest`. If there
+/* Adds the newest usable point of the lineage whose index is above `after`, and at most `newest`. If there
  * is no such point, it adds the partial point `newest`. */
 static void add_candidate(struct backup_source *s, const struct lineage *l, const char *topic, int after,
                           int newest, struct candidates *to)
 {
-    const int complete = find_complete(s, &l->points, newest);
-    bool is_usable = complete > after;
+    const int found = find_usable(s, &l->points, newest);
+    bool is_usable = found > after;
 
-    if (is_usable && topic && complete < newest) { /* the topic may be younger than the complete point */
+    if (is_usable && topic && found < newest) { /* the topic may be younger than that point */
         struct uuid id;
-        const enum err err = read_topic_id(&s->call, &l->points.v[complete], topic, &id);
+        const enum err err = read_topic_id(&s->call, &l->points.v[found], topic, &id);
 
         is_usable = backup_source_check(s, object_is_lost(err) ? E_OK : err) && !uuid_is_zero(id);
     }
-    *vector_add(&s->t->arena, to) = (struct candidate){.point = &l->points.v[is_usable ? complete : newest],
+    *vector_add(&s->t->arena, to) = (struct candidate){.point = &l->points.v[is_usable ? found : newest],
                                                        .lineage = l->number,
                                                        .is_partial = !is_usable,
                                                        .newest = &l->points.v[newest]};

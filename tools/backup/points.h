@@ -1,6 +1,7 @@
 /* Lists the restore points in a cluster's folder of the bucket, and chooses one of them. Each choice takes
  * only a few requests, however many points there are. A *partial* point lacks the newest records of some
- * partitions; any other point is *complete*.
+ * partitions; any other point is *complete*. A point is *usable* if it is complete, or partial only because
+ * users' partitions had no leader (bucket/format/point.h).
  *
  * Loop:   the main thread.
  * Memory: from the tool's arena.
@@ -22,15 +23,14 @@ struct folder_points {
 };
 bool backup_list_points(struct backup_source *s, struct folder_points *out);
 
-/* Finds the restore point that the flag --point names. A time means the last complete point before that time;
- * a *partial* point, in contrast, lacks the newest records of some partitions. Without the flag, the result
- * is the newest complete point of the newest lineage. If there are only partial points, the newest of those
- * is taken. */
+/* Finds the restore point that the flag --point names. A time means the last usable point before that time.
+ * Without the flag, the result is the newest usable point of the newest lineage. If no point is usable, the
+ * newest point is taken. */
 bool backup_find_point(struct backup_source *s, const struct folder_points *points, struct object_id *out);
 /* Finds the restore point for a restore of `topic`, or of the whole cluster if `topic` is NULL, as
  * backup_find_point() does. But without --point, the function fails and lists the choices wherever only the
  * operator can decide: between lineages, between topics with the same name, or whether a point will do that
- * lacks the newest records of some partitions. */
+ * isn't usable. */
 bool backup_find_point_to_restore(struct backup_source *s, const struct folder_points *points,
                                   const char *topic, struct object_id *out);
 

@@ -18,7 +18,7 @@
     {"cluster-id", 0, FLAG_TEXT, "ID", NULL, NULL, "the cluster that has written the objects, if the bucket has several"}
 #define FLAG_POINT                                                                                             \
     {"point", 0, FLAG_TEXT, "NUMBER|TIME", NULL, NULL,                                                         \
-     "a restore point, or the last complete one before a time such as 2027-01-01T10:15Z or 15m (ago); by default the newest complete one"}
+     "a restore point, or a time such as 2027-01-01T10:15Z or 15m (ago); by default the newest point that is complete or nearly complete"}
 /* clang-format on */
 
 /* Settings as lines such as "bucket.region=eu-west-1". A later line overrides an earlier line. */

@@ -10,33 +10,6 @@
 
 /* ---- the settings ---- */
 
-/* Returns the settings of the first broker that responds, and sets target->broker. Any broker will do,
- * because all have the same bucket. Returns NULL after an error. */
-static const struct DescribeConfigsResponse_DescribeConfigsResult *describe_broker(
-    struct backup_target *target)
-{
-    struct tool *t = target->t;
-    const struct MetadataResponse *cluster = session_list_brokers(t);
-
-    if (!cluster)
-        return NULL;
-    each (broker, cluster->brokers) {
-        target->broker = broker->node_id;
-        const char *id = arena_printf(&t->arena, "%d", target->broker);
-        struct DescribeConfigsRequest_DescribeConfigsResource resource = {
-            .resource_type = CONFIG_BROKER, .resource_name = SLICE(id), .configuration_keys.n = -1};
-        const struct client_call *call =
-            session_try(t, client_node(target->broker), API_DescribeConfigs,
-                        &(struct DescribeConfigsRequest){.resources = {&resource, 1}});
-        const struct DescribeConfigsResponse *out = call->out;
-
-        if (!call->err && out->results.n == 1 && !out->results.v[0].error_code)
-            return &out->results.v[0];
-    }
-    tool_fail(t, "no broker tells where the cluster's bucket is; see `weir status`");
-    return NULL;
-}
-
 /* Returns the broker's value of a setting, or else the setting's default, or else "". */
 static const char *broker_setting(struct tool *t,
                                   const struct DescribeConfigsResponse_DescribeConfigsResult *broker,
@@ -48,12 +21,75 @@ static const char *broker_setting(struct tool *t,
     return config_row(id)->preset ?: "";
 }
 
-const char *backup_ask_cluster_for_url(struct tool *t)
+/* Returns the settings of the first broker that responds, and sets target->broker. Any broker will do,
+ * because all have the same bucket. Returns NULL after an error. */
+static const struct DescribeConfigsResponse_DescribeConfigsResult *describe_broker(
+    struct backup_target *target)
+{
+    struct tool *t = target->t;
+    const struct MetadataResponse *cluster = session_list_brokers(t);
+    const struct DescribeConfigsResponse_DescribeConfigsResult *found = NULL;
+
+    if (!cluster)
+        return NULL;
+    each (broker, cluster->brokers) {
+        const char *id = arena_printf(&t->arena, "%d", broker->node_id);
+        struct DescribeConfigsRequest_DescribeConfigsResource resource = {
+            .resource_type = CONFIG_BROKER, .resource_name = SLICE(id), .configuration_keys.n = -1};
+        const struct client_call *call =
+            session_try(t, client_node(broker->node_id), API_DescribeConfigs,
+                        &(struct DescribeConfigsRequest){.resources = {&resource, 1}});
+        const struct DescribeConfigsResponse *out = call->out;
+
+        if (call->err || out->results.n != 1 || out->results.v[0].error_code)
+            continue;
+        found = &out->results.v[0];
+        target->broker = broker->node_id;
+        if (*broker_setting(t, found, C_bucket_url)) /* a single broker may lack the setting */
+            break;
+    }
+    if (!found)
+        tool_fail(t, "no broker tells where the cluster's bucket is; see `weir status`");
+    return found;
+}
+
+bool backup_needs_url_of_cluster(struct tool *t)
+{
+    struct backup_settings packaged = {0};
+
+    if (backup_flags_name_bucket(t))
+        return false;
+    if (!flag_given(&t->flags, "bootstrap-server") && !backup_add_source_settings(t, &packaged))
+        return false;
+    each_value (line, packaged)
+        if (slice_starts_with(SLICE(line), "bucket.url="))
+            return false;
+    return true;
+}
+
+/* Returns the bucket.url of the first broker that has one. Fails the command and returns NULL if none has. */
+static const char *ask_brokers_for_url(struct tool *t)
 {
     const struct DescribeConfigsResponse_DescribeConfigsResult *broker =
         describe_broker(&(struct backup_target){.t = t});
+    const char *url = broker ? broker_setting(t, broker, C_bucket_url) : NULL;
 
-    return broker ? broker_setting(t, broker, C_bucket_url) : NULL;
+    if (url && !*url)
+        tool_fail(t, "the cluster has no bucket.url; name a bucket with --bucket URL");
+    return t->ended ? NULL : url;
+}
+
+bool backup_take_folder_of_cluster(struct tool *t, bool takes_url)
+{
+    const struct MetadataResponse *cluster = session_list_brokers(t);
+
+    if (!cluster)
+        return false;
+    if (cluster->cluster_id.len > 0)
+        flag_set_default(&t->flags, "cluster-id", arena_str(&t->arena, cluster->cluster_id));
+    if (takes_url)
+        flag_set_default(&t->flags, "bucket", ask_brokers_for_url(t));
+    return !t->ended;
 }
 
 static void set(struct tool *t, struct backup_settings *to, enum config_id id, const char *value)

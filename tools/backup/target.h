@@ -34,6 +34,10 @@ bool backup_target_find(const struct backup_source *source, const char *cluster_
 bool backup_target_probe(const struct backup_target *target, bool *is_full);
 void backup_target_drop(struct backup_target *target);
 
-/* Returns the cluster's bucket.url, which is empty if the cluster has no bucket. Returns NULL after an
- * error. */
-const char *backup_ask_cluster_for_url(struct tool *t);
+/* For a command that knows brokers: returns true if no flag names the bucket, so that the brokers are to be
+ * asked. The packaged settings win over WEIR_BOOTSTRAP_SERVERS, but not over -b, because the command must work
+ * on a node while the cluster is down. After an error, t->ended is set. */
+bool backup_needs_url_of_cluster(struct tool *t);
+/* Makes the id of the session's cluster the default of --cluster-id. With `takes_url`, also makes the
+ * cluster's bucket.url the default of --bucket. */
+bool backup_take_folder_of_cluster(struct tool *t, bool takes_url);

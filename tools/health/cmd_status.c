@@ -170,15 +170,28 @@ static void largest_user_print(struct tool *t, const struct view *v)
                                       stored_kind_name(most->kind), broker));
 }
 
+static bool has_bucket(const struct view *v)
+{
+    for (const struct view_broker *b = v->brokers; b < v->brokers + v->n_brokers; b++)
+        if (b->bucket && b->bucket->has_bucket)
+            return true;
+    return false;
+}
+
 static void backup_print(struct tool *t, const struct view *v)
 {
     const struct NodeStatusResponse_BucketStatus *b = view_backup(v);
 
+    if (!b && has_bucket(v))
+        rows_printf(&t->rows, "the backup is off, because backup.interval.ms is 0\n");
     if (!b)
         return;
     row_optional(&t->rows, "restorePointAgeMs", b->has_point, b->point_age_ms);
+    /* While the backup reports a problem, that point may lack the partitions that have no leader. */
+    const char *which =
+        b->point_problem.len > 0 ? "point that a restore would take" : "last complete restore point";
     if (b->has_point)
-        rows_printf(&t->rows, "the last complete restore point is %s old\n",
+        rows_printf(&t->rows, "the %s is %s old\n", which,
                     text_of_duration(session_arena(t), b->point_age_ms / 1000));
     else
         rows_printf(&t->rows, "no restore point is known to be complete\n");

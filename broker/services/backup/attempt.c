@@ -54,7 +54,7 @@ static void follow_image(struct attempt *a)
     attempt_list_leaders(a);
 }
 
-/* Sets a->complete to the last complete point that the draft knows. If the draft knows none, only the old
+/* Sets a->complete to the last usable point that the draft knows. If the draft knows none, only the old
  * time is kept. */
 static void learn_complete_point(struct attempt *a)
 {
@@ -93,6 +93,20 @@ static void fill_survey(const struct attempt *a, struct attempt_leader *leader, 
     in->lost_tiers.n = lost_tiers.n;
 }
 
+/* Lists the skipped partitions in a leader's request. A commit that waits only for them would never end, so
+ * the cut doesn't wait for it. */
+static void list_skipped(const struct attempt *a, struct attempt_leader *leader, struct BackupCutRequest *in)
+{
+    VECTOR(struct BackupCutRequest_Skipped) skipped = {0};
+
+    each (entry, a->draft->entries)
+        if (entry->is_skipped)
+            *vector_add(&leader->arena, &skipped) =
+                (struct BackupCutRequest_Skipped){entry->chain.saved.topic, entry->chain.saved.index};
+    in->skipped.v = skipped.v;
+    in->skipped.n = skipped.n;
+}
+
 /* Prepares the BackupCut requests for one step. The stage `then` runs when all leaders have responded. */
 static enum attempt_need send_step(struct attempt *a, enum cut_step step,
                                    enum attempt_need (*then)(struct attempt *a))
@@ -110,6 +124,8 @@ static enum attempt_need send_step(struct attempt *a, enum cut_step step,
         in->point_age_ms = max(io_wall_ms(a->node->io) - a->complete.ms, 0);
         if (step == CUT_SURVEY)
             fill_survey(a, leader, in);
+        if (step == CUT_SURVEY || step == CUT_HOLD)
+            list_skipped(a, leader, in);
         leader->call.in = in;
         /* The response may have twice as many partitions as the draft knows, because topics may be new. */
         leader->call.response_more =
@@ -156,6 +172,8 @@ static enum attempt_need begin(struct attempt *a)
         attempt_fail(a, BEING_RESTORED);
     each (entry, a->draft->entries) {
         entry->has_failed = false;
+        entry->is_skipped = false;
+        (void)attempt_skip_if_leaderless(entry);
         if (draft_entry_lacks_tiered_records(entry, image))
             blame_lost_tier(a, entry);
     }
@@ -178,7 +196,7 @@ static bool is_upload_in_doubt(const struct attempt *a)
     if (a->n_given_up > 0)
         return true;
     each (entry, a->draft->entries)
-        if (!entry->chain.goal.log.is_trusted && !chain_is_complete(&entry->chain))
+        if (!entry->is_skipped && !entry->chain.goal.log.is_trusted && !chain_is_complete(&entry->chain))
             return true;
     return false;
 }
@@ -375,11 +393,24 @@ static enum attempt_need end_holds(struct attempt *a)
 
 /* ---- 5. publish ---- */
 
+/* Notes why the point lacks records of the partition, unless an earlier reason is known. */
+static void explain_stale(struct attempt *a, const struct draft_entry *entry)
+{
+    const struct point_partition *p = &entry->chain.saved;
+
+    if (!entry->is_skipped || draft_entry_lacks_tiered_records(entry, a->metadata->image))
+        attempt_blame_partition(a, entry, SLICE("the bucket lacks some of its records"));
+    else if (!a->skipped[0])
+        snprintf(a->skipped, sizeof(a->skipped), "%.*s-%d has no leader",
+                 STR(attempt_topic_name(a, p->topic)), p->index);
+}
+
 /* Writes the draft into the bucket, as a restore point or only as a draft. Returns false after an error. */
 static bool write_to_bucket(struct attempt *a, enum object_kind kind)
 {
+    const bool is_nearly_complete = a->skipped[0] && !has_problem(a);
     const struct publication p = {.kind = kind,
-                                  .partial_why = a->problem,
+                                  .partial_why = is_nearly_complete ? NEARLY_COMPLETE_WHY : a->problem,
                                   .stamp = a->stamp,
                                   .cluster_id = a->node->cluster_id,
                                   .metadata = a->metadata,
@@ -407,7 +438,7 @@ static enum attempt_need publish(struct attempt *a)
         TRACE(a->node->io, backup_new_base, a->n_new_bases, STR(topic), a->new_base.index);
     each (entry, d->entries)
         if (a->is_cut_confirmed && draft_entry_is_stale(entry, a->metadata->image))
-            attempt_blame_partition(a, entry, SLICE("the bucket lacks some of its records"));
+            explain_stale(a, entry);
 
     const bool is_point = a->is_cut_confirmed && !must_give_up(a);
     const bool has_news = is_point || d->new_runs.n > 0;

@@ -8,9 +8,12 @@
  *     image ─► CUT_SURVEY ─► [copy the backlog ─► image] ─► CUT_KEEP ─► CUT_HOLD … CUT_RELEASE
  *           ─► image ─► copy the rest ─► CUT_END ─► publish ─► CUT_REPORT
  *
- * A "problem", such as a partition without a leader, means that the point can't be complete. The attempt then
+ * A "problem", such as a broker that doesn't respond, means that the point can't be complete. The attempt then
  * ends early, unless `may_be_partial` is set. In that case it goes on without the partitions and the brokers
  * that have failed.
+ *
+ * A partition of a user's topic that has no leader is no problem, but is "skipped". The attempt goes on as for
+ * a complete point, and writes a nearly complete one (bucket/format/point.h).
  *
  * Loop:   a thread of the pool, because the stages walk all partitions, and wait for the bucket.
  * Always:
@@ -36,7 +39,7 @@ enum attempt_outcome {
      * take a restore point. */
     ATTEMPT_CATCHING_UP,
     ATTEMPT_PARTIAL,
-    ATTEMPT_WRITTEN
+    ATTEMPT_WRITTEN /* a complete or a nearly complete point */
 };
 
 struct attempt_leader {
@@ -69,11 +72,13 @@ struct attempt {
     VECTOR(struct attempt_leader) leaders;
     enum attempt_outcome outcome;
     bool hurries;                     /* much is left to upload, so the next attempt should follow at once */
-    char problem[BUCKET_PROBLEM_MAX]; /* why the attempt has written no complete restore point */
+    char problem[BUCKET_PROBLEM_MAX]; /* why the attempt has written no usable restore point */
+    char skipped
+        [BUCKET_PROBLEM_MAX]; /* names the first skipped partition that the point needs; may be empty */
     /* For how long this attempt has kept the brokers from deleting records: from the step CUT_KEEP to
      * CUT_END. */
     int64_t held_ns;
-    /* The last complete restore point. The caller fills in what it knows about that point, and the attempt
+    /* The last usable restore point. The caller fills in what it knows about that point, and the attempt
      * corrects the value by what it reads from the bucket. */
     struct complete_point complete;
     int64_t uploaded_bytes, renewed_bytes;

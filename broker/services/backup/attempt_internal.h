@@ -48,7 +48,11 @@ void attempt_fail(struct attempt *a, const char *format, ...) __attribute__((for
 /* Note a problem that names the partition or the broker. The partition or the broker still takes part. */
 void attempt_blame_partition(struct attempt *a, const struct draft_entry *entry, struct slice why);
 void attempt_blame_broker(struct attempt *a, const struct attempt_leader *leader, struct slice why);
-/* Stops the partition's uploads in this attempt. That is a problem only if the point needs the partition. */
+/* Skips the partition for the rest of this attempt, if it belongs to a user's topic and has no leader. Returns
+ * false for any other partition. */
+bool attempt_skip_if_leaderless(struct draft_entry *entry);
+/* Stops the partition's uploads in this attempt. That is a problem only if the point needs the partition, and
+ * can't skip it. */
 void attempt_fail_partition(struct attempt *a, struct draft_entry *entry, struct slice why);
 /* Notes a problem, and leaves the broker out of the attempt's further steps. The broker still gets CUT_END,
  * so that it resumes its commits and removals. */

@@ -7,8 +7,10 @@
 #include "broker/services/coordinator/coordinator.h"
 #include "broker/services/transaction/commit_hold.h"
 #include "config/topic_config.h"
+#include "proto/order.h"
 #include "proto/restore_codes.h"
 #include "proto/schema/BackupCut.h"
+#include <stdlib.h>
 
 enum {
     PARTITIONS_PER_STEP = 1024, /* the loop serves other work after this many partitions */
@@ -177,6 +179,26 @@ static void note_survey(struct serving_loop *owner, const struct BackupCutReques
     }
 }
 
+static int compare_skipped(const void *a, const void *b)
+{
+    const struct BackupCutRequest_Skipped *x = a, *y = b;
+
+    return compare_uuids(&x->topic_id, &y->topic_id) ?: (x->index > y->index) - (x->index < y->index);
+}
+
+/* Implements partition_test. The owner's list decides, and not whether the partition has a leader in this
+ * loop's image: the point may do without a marker only where it calls the partition stale. */
+static bool is_skipped(const void *arg, struct slice topic, int32_t index)
+{
+    const struct cut_shard *s = arg;
+    const struct image_topic *t = image_topic_by_name(s->shard->owner->image, topic);
+
+    if (!t || s->in->skipped.n <= 0)
+        return false;
+    return bsearch(&(struct BackupCutRequest_Skipped){t->id, index}, s->in->skipped.v,
+                   (size_t)s->in->skipped.n, sizeof(*s->in->skipped.v), compare_skipped);
+}
+
 static void blame_transaction(struct cut_shard *s, struct slice id)
 {
     s->problem = arena_printf(&s->shard->arena, "the commit of the transaction %.*s doesn't end",
@@ -189,10 +211,10 @@ static void take_step(struct shard *shard)
     struct cut_shard *s = shard->state;
     struct cut_holds *holds = shard->owner->cut_holds;
     const struct BackupCutRequest *in = shard->scatter->request->in;
-    const struct commits commits = commits_describe(shard->owner);
 
     *s = (struct cut_shard){.shard = shard, .in = in, .poll.fire = await_commits};
     list_init(&s->poll.link);
+    const struct commits commits = commits_describe(shard->owner, is_skipped, s);
     switch (in->step) {
     case CUT_SURVEY:
         note_survey(shard->owner, in);
@@ -238,7 +260,7 @@ static void await_commits(struct timer *poll)
 {
     struct cut_shard *s = container_of(poll, struct cut_shard, poll);
     struct serving_loop *owner = s->shard->owner;
-    const struct commits commits = commits_describe(owner);
+    const struct commits commits = commits_describe(owner, is_skipped, s);
 
     if (!commits.oldest_id.p) {
         owner->cut_holds->quiet_attempt = s->in->attempt;

@@ -160,15 +160,15 @@ static int give_up_damaged(struct draft *d, const struct backup_damage *damage)
     if (d->snapshot.n > 0 && damage_has_object(damage, &d->snapshot.v[0].id))
         d->snapshot.n = 0;
 
-    /* The last complete point is broken if the audit names it. A point that was written after the audit is
+    /* The last usable point is broken if the audit names it. A point that was written after the audit is
      * broken too if it continues a damaged chain. */
-    const bool names_last_complete = damage->point && damage->point >= point_number(&d->last_complete);
-    if (names_last_complete || n_given_up > 0)
+    const bool names_last_usable = damage->point && damage->point >= point_number(&d->last.usable);
+    if (names_last_usable || n_given_up > 0)
         d->is_broken = true;
     return n_given_up;
 }
 
-/* Applies the result of an audit to the draft. */
+/* Applies a report of damage to the draft. The report's tiered partitions replace those that were known. */
 static void heed_damage(struct draft *d, struct bucket_call *c, const struct backup_damage *damage)
 {
     if (damage->why.len > 0) {
@@ -244,14 +244,14 @@ static void continue_base(struct draft *d, const struct restore_point *base)
         return;
     d->base = base->id;
     each (partition, base->partitions)
-        vector_add(d->heap, &d->entries)->chain = chain_from_point(partition, d->last_complete.stamp.ms);
+        vector_add(d->heap, &d->entries)->chain = chain_from_point(partition, d->last.complete.stamp.ms);
     each_value (page, base->pages)
         *vector_add(d->heap, &d->pages) = page;
 }
 
-/* Looks for the last complete point among the points that are newer than `readable`, which can't be read now.
- * Their receipts tell whether they are complete. The draft must know the last complete point even if that
- * point is damaged, because that point must not expire. */
+/* Looks for the last usable and the last complete point among the points that are newer than `readable`, which
+ * can't be read now. Their receipts tell what they are. The draft must know those two points even if they are
+ * damaged, because they must not expire. */
 static enum err heed_unreadable_points(struct draft *d, struct bucket_call *c, const struct point_ids *points,
                                        const struct object_id *readable)
 {
@@ -267,10 +267,14 @@ static enum err heed_unreadable_points(struct draft *d, struct bucket_call *c, c
         d->lineage = min(max(d->lineage, summary.lineage), point_number(id));
 
         /* Without a summary, the point counts as complete if no other complete point is known. */
-        const bool counts_as_complete = summary.is_known ? !summary.is_partial : !d->last_complete.kind;
-        if (counts_as_complete) {
-            d->last_complete = *id;
+        const bool counts_as_complete = summary.is_known ? !summary.is_partial : !d->last.usable.kind;
+        const bool counts_as_usable = counts_as_complete || summary.is_nearly_complete;
+        if (counts_as_usable && point_ids_compare(id, &d->last.usable) > 0) {
+            d->last.usable = *id;
             d->is_broken = true;
+        }
+        if (counts_as_complete) {
+            d->last.complete = *id;
             break;
         }
     }
@@ -297,7 +301,7 @@ static enum err check_listed(struct bucket_call *c, const struct point_ids *poin
 }
 
 /* Reads the newest readable restore point into *point, and takes from the points what the next point must
- * hand on: the lineage, and the last complete point. */
+ * hand on: the lineage, and the last usable and complete points. */
 static enum err read_last_point(struct draft *d, struct bucket_call *c, const struct point_ids *points,
                                 const struct image *image, struct arena *a, struct restore_point *point)
 {
@@ -314,7 +318,9 @@ static enum err read_last_point(struct draft *d, struct bucket_call *c, const st
     }
     d->lineage = point->lineage;
     d->has_foreign_disks = disks_are_foreign(&point->receipt.disks, image, a);
-    d->last_complete = point_is_partial(point) ? point->last_complete : point->id;
+    err = point_find_last(c, point, &d->last);
+    if (err)
+        return err;
     return heed_unreadable_points(d, c, points, &point->id);
 }
 
@@ -384,11 +390,15 @@ enum err draft_open(struct draft *d, struct bucket_call *c, int32_t generation, 
     }
     d->source.now_ms = now.ms;
 
-    struct backup_damage damage;
-    if (!err)
-        err = damage_read(c, now.cluster, &a, &damage);
-    if (!err)
-        heed_damage(d, c, &damage);
+    /* The audit's report comes last, because only it lists tiered partitions. */
+    static const enum damage_finder FINDERS[] = {FOUND_BY_VERIFY, FOUND_BY_AUDIT};
+    for (size_t i = 0; i < sizeof(FINDERS) / sizeof(*FINDERS) && !err; i++) {
+        struct backup_damage damage;
+
+        err = damage_read(c, FINDERS[i], now.cluster, &a, &damage);
+        if (!err)
+            heed_damage(d, c, &damage);
+    }
     arena_drop(&a);
     return err;
 }
@@ -406,10 +416,10 @@ static bool follows_a_fork(const struct draft *d, const struct image *image)
 
 struct complete_point draft_complete_point(const struct draft *d, const struct image *image)
 {
-    if (!d->last_complete.kind || follows_a_fork(d, image))
+    if (!d->last.usable.kind || follows_a_fork(d, image))
         return (struct complete_point){.state = POINT_UNKNOWN};
-    return (struct complete_point){d->is_broken ? POINT_BROKEN : POINT_KNOWN, d->last_complete.stamp.ms,
-                                   point_number(&d->last_complete)};
+    return (struct complete_point){d->is_broken ? POINT_BROKEN : POINT_KNOWN, d->last.usable.stamp.ms,
+                                   point_number(&d->last.usable)};
 }
 
 /* ---- publishing ---- */
@@ -504,7 +514,7 @@ static void begin_lineage(struct draft *d, struct io *io, uint32_t first_point)
 {
     TRACE(io, backup_new_lineage, point_number(&d->newest_point), first_point);
     d->lineage = first_point;
-    d->last_complete = (struct object_id){0};
+    d->last = (struct last_points){0};
     d->is_broken = false;
     d->has_foreign_disks = false;
     d->names.n = 0;
@@ -516,9 +526,10 @@ static void add_fields_of_point(struct draft *d, const struct publication *p, st
 {
     point->lineage = d->lineage;
     point->partial_why = SLICE(p->partial_why);
-    point->last_complete = point_is_partial(point) ? d->last_complete : (struct object_id){0};
-    /* A complete point becomes the last complete point itself, and nothing of it is known to be lost. */
-    point->receipt.is_broken = d->is_broken && point_is_partial(point);
+    if (point_is_partial(point))
+        point->last_complete = point_is_nearly_complete(point) ? d->last.complete : d->last.usable;
+    /* A usable point becomes the last usable point itself, and nothing of it is known to be lost. */
+    point->receipt.is_broken = d->is_broken && !point_is_usable(point);
     describe_point(d, p->metadata->image, point);
 }
 
@@ -547,8 +558,10 @@ static enum err write_point(struct draft *d, struct bucket_call *c, const struct
     }
     if (is_point)
         d->newest_point = point.id;
+    if (is_point && point_is_usable(&point))
+        d->last.usable = point.id;
     if (is_point && !point_is_partial(&point))
-        d->last_complete = point.id;
+        d->last.complete = point.id;
     d->is_broken = point.receipt.is_broken;
     return err;
 }

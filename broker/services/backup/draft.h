@@ -36,6 +36,9 @@ struct draft_entry {
     /* The restore point needs this partition, and chain.goal has the offsets chosen for that point. */
     bool is_cut;
     bool has_failed; /* the partition has failed in this attempt, so the point can't be complete */
+    /* The partition belongs to a user's topic, and had no leader in this attempt. It has failed, but the point
+     * can still be nearly complete (bucket/format/point.h). */
+    bool is_skipped;
 };
 
 struct draft {
@@ -67,9 +70,8 @@ struct draft {
     /* The newest restore point in the bucket was written by a cluster that has no log directory in common
      * with this cluster, and so is probably another cluster with the same id (bucket/format/receipt.h). */
     bool has_foreign_disks;
-    /* The newest complete restore point of this cluster's history; its `kind` is 0 if there is none. */
-    struct object_id last_complete;
-    /* Objects of the restore point `last_complete` are missing or damaged, or may be. */
+    struct last_points last; /* of this cluster's history */
+    /* Objects of the restore point last.usable are missing or damaged, or may be. */
     bool is_broken;
     struct topic_names names;
     /* Bytes that may be uploaded again only to save space; see renewal_credit_after(). */
@@ -80,12 +82,12 @@ struct draft {
  * the object that the draft continues, is still in the bucket, the draft in memory is kept. Otherwise the
  * draft is loaded from the newest readable restore point or draft in the bucket. If that object was written
  * with another backup.generation, the draft starts empty. Finally, the draft forgets the uploads that the
- * sweeper has found damaged, so that they are uploaded again.
+ * sweeper or `weir backup verify` has found damaged, so that they are uploaded again.
  * For the first call, pass a closed draft: one that is zeroed, except for its `heap`. */
 enum err draft_open(struct draft *d, struct bucket_call *c, int32_t generation, const struct image *image,
                     struct object_stamp now);
 void draft_close(struct draft *d); /* forgets the uploads that aren't published, and frees all memory */
-/* Returns the number, the time and the state of the last complete restore point, as the open draft knows
+/* Returns the number, the time and the state of the last usable restore point, as the open draft knows
  * them. The state is POINT_UNKNOWN if there is no such point, or if the metadata `image` shows that the
  * points in the bucket don't belong to this cluster's history. */
 struct complete_point draft_complete_point(const struct draft *d, const struct image *image);

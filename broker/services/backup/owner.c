@@ -1,5 +1,6 @@
 #include "broker/services/backup/owner.h"
 #include "base/check.h"
+#include "base/text/text.h"
 #include "broker/services/backup/attempt.h"
 #include "broker/services/backup/fresh_image.h"
 #include <stdio.h>
@@ -11,7 +12,7 @@ enum {
     RETRY_DOUBLINGS = 4,
     /* After a failure, commits run freely for this many times as long as the attempt may have held them. */
     PAUSE_PER_FAILED_HOLD = 4,
-    /* A point may be partial after this many attempts without a complete point. An ordinary change of leaders
+    /* A point may be partial after this many attempts without a usable point. An ordinary change of leaders
      * is over by then. */
     ATTEMPTS_UNTIL_PARTIAL = 3
 };
@@ -27,7 +28,7 @@ struct backup_owner {
     bool was_deposed;              /* another broker may have been the owner meanwhile, and resign() is due */
     int64_t ended_ns;              /* when the last attempt has ended */
     int n_given_up, n_catching_up; /* see struct attempt */
-    int n_incomplete;              /* attempts since the last complete point */
+    int n_incomplete;              /* attempts since the last usable point */
     int64_t last_point_ns;  /* when the last attempt began that has written a point, even a partial one */
     int64_t rest_bytes_max; /* see struct attempt */
     struct msg *stopped;    /* set when the node stops; it is returned once no attempt is running */
@@ -41,12 +42,20 @@ struct backup_owner {
     enum attempt_need need;
 };
 
+static bool may_own(const struct image_broker *b)
+{
+    for (int i = 0; i < b->reg.n_features; i++)
+        if (slice_is(b->reg.features[i].name, BROKER_LACKS_BUCKET))
+            return false;
+    return !b->reg.fenced;
+}
+
 bool backup_is_owner(const struct serving_loop *serving)
 {
     struct image_brokers it = image_brokers_all(serving->image);
     const struct image_broker *b = image_brokers_next(&it);
 
-    while (b && b->reg.fenced)
+    while (b && !may_own(b))
         b = image_brokers_next(&it);
     return b && b == image_broker(serving->image, serving->node->id) &&
            partitions_registered(serving->partitions);
@@ -242,17 +251,21 @@ static void report_outcome(struct backup_owner *o)
 {
     struct node *node = o->serving->node;
     const struct attempt *a = &o->attempt;
-    char text[BUCKET_PROBLEM_MAX + 50];
+    const bool is_nearly_complete = a->outcome == ATTEMPT_WRITTEN && a->skipped[0];
+    char text[BUCKET_PROBLEM_MAX + 100];
 
-    node->bucket_health->points_written += a->outcome == ATTEMPT_WRITTEN;
-    node->bucket_health->partial_points_written += a->outcome == ATTEMPT_PARTIAL;
+    node->bucket_health->points_written += a->outcome == ATTEMPT_WRITTEN && !is_nearly_complete;
+    node->bucket_health->partial_points_written += a->outcome == ATTEMPT_PARTIAL || is_nearly_complete;
     node->bucket_health->points_given_up += a->outcome == ATTEMPT_GIVEN_UP;
     node->bucket_health->uploaded_bytes += a->uploaded_bytes;
     node->bucket_health->renewed_bytes += a->renewed_bytes;
     snprintf(text, sizeof(text), "%s%s", a->problem,
              a->outcome == ATTEMPT_PARTIAL ? "; partial points go on" : "");
+    if (is_nearly_complete)
+        snprintf(text, sizeof(text), "%s; the points lack only the newest records of such partitions",
+                 a->skipped);
     if (a->outcome != ATTEMPT_CATCHING_UP)
-        bucket_problem_set(node, BUCKET_POINTS, a->problem[0] ? text : NULL);
+        bucket_problem_set(node, BUCKET_POINTS, text[0] ? text : NULL);
 }
 
 /* Takes over from the attempt what the next attempt needs to know, and schedules that attempt. */

@@ -9,8 +9,12 @@
 #pragma once
 #include "broker/node/node.h"
 
-/* True if this broker should write the restore points, because it is the unfenced broker with the lowest id
- * in this serving loop's copy of the metadata. */
+/* A broker without bucket.url lists this name among the features of its registration, with the levels 0 to 0.
+ * Kafka and older versions of weir store the name, and ignore it. */
+#define BROKER_LACKS_BUCKET "weir.lacks.bucket"
+
+/* True if this broker should write the restore points: of the unfenced brokers that have a bucket, it has the
+ * lowest id, in this serving loop's copy of the metadata. */
 bool backup_is_owner(const struct serving_loop *serving);
 
 struct backup_owner *backup_owner_new(struct serving_loop *serving);

@@ -6,7 +6,7 @@
  * Always: a commit counts as under way from its PrepareCommit record, or from the loading of its coordinator,
  *         until all its markers are below the high watermarks of their partitions. */
 #pragma once
-#include "broker/node/node.h"
+#include "broker/services/transaction/marker_sender.h"
 
 /* Makes the transaction coordinators of this event loop hold back commits, or lets commits go on again. While
  * the hold is on, each EndTxn request that asks for a commit waits. The caller must limit how long the hold
@@ -22,4 +22,5 @@ struct commits {
     struct slice oldest_id;
     int64_t oldest_began_ns;
 };
-struct commits commits_describe(struct serving_loop *owner);
+/* A commit doesn't count as under way if it lacks only the markers of partitions that pass `is_skipped`. */
+struct commits commits_describe(struct serving_loop *owner, partition_test is_skipped, const void *arg);

@@ -360,6 +360,15 @@ void ending_begin(struct marker_sender *s, struct ending *e)
     }
 }
 
+bool ending_waits_only_for(const struct ending *e, partition_test test, const void *arg)
+{
+    int32_t n_passed = 0;
+
+    for (const struct ending_partition *m = e->partitions; m < e->partitions + e->n; m++)
+        n_passed += m->queue && test(arg, m->topic, m->partition);
+    return n_passed == e->left; /* before ending_begin(), no marker has a queue */
+}
+
 void ending_drop(struct ending *e)
 {
     for (int32_t i = 0; i < e->n; i++)

@@ -46,6 +46,9 @@ void ending_init(struct ending *e, struct heap *heap, const struct transaction_e
  * all markers are written, the sender's `written` callback runs once, never inside this call. That callback
  * may drop `e`. */
 void ending_begin(struct marker_sender *s, struct ending *e);
+typedef bool (*partition_test)(const void *arg, struct slice topic, int32_t index);
+/* Returns true if `e` has begun, and has written its markers to all partitions that don't pass `test`. */
+bool ending_waits_only_for(const struct ending *e, partition_test test, const void *arg);
 /* Frees `e`, and sends no more commit or abort markers for its transaction. May be called at any time. */
 void ending_drop(struct ending *e);
 

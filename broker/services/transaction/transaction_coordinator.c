@@ -134,14 +134,14 @@ void commits_hold(struct serving_loop *owner, bool is_on)
     }
 }
 
-struct commits commits_describe(struct serving_loop *owner)
+struct commits commits_describe(struct serving_loop *owner, partition_test is_skipped, const void *arg)
 {
     struct transaction_shared *shared = coordinators_shared(owner, &transaction_coordinator);
 
     list_each (it, &shared->prepared) {
         const struct prepared *p = container_of(it, struct prepared, link);
 
-        if (p->ending.commit)
+        if (p->ending.commit && !ending_waits_only_for(&p->ending, is_skipped, arg))
             return (struct commits){shared->n_commits, p->ending.transactional_id, p->began_ns};
     }
     return (struct commits){.n_begun = shared->n_commits};

@@ -170,6 +170,8 @@ static void set_up(struct bucket_client *c)
         (void)caller_coordinator(&c->caller, 1, "first"); /* creates the internal topic */
         bucket_client_start(all, "first", client_write_transactions, NULL);
         bucket_client_start(all, "second", client_write_transactions, NULL);
+        if (all->topics & TOPIC_BIT(LONE))
+            bucket_client_start(all, "careless", client_involve_lone_topic, NULL);
     }
     if (all->topics & TOPIC_BIT(COPIED)) {
         (void)caller_coordinator(&c->caller, 0, COPIER_GROUP);

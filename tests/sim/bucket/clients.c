@@ -37,9 +37,14 @@ void bucket_client_start(struct bucket_clients *all, const char *name, void (*ru
 
 const struct bucket_client *bucket_clients_find_running(const struct bucket_clients *all)
 {
-    for (int i = 0; i < all->all.n; i++)
-        if (all->all.v[i]->name)
-            return all->all.v[i];
+    const struct known_log *lone = all->history->current[LONE][0];
+
+    each_value (c, all->all) {
+        const bool waits_for_ever = c->run == client_involve_lone_topic && lone->is_abandoned;
+
+        if (c->name && !waits_for_ever)
+            return c;
+    }
     return NULL;
 }
 

@@ -58,6 +58,8 @@ const void *client_ask_any(struct bucket_client *c, int version, const void *in)
 
 void client_write_batches(struct bucket_client *c); /* arg: the topic's entry in history.current */
 void client_write_transactions(struct bucket_client *c);
+/* Writes transactions that also need a marker in LONE. If that is abandoned, the client never ends. */
+void client_involve_lone_topic(struct bucket_client *c);
 void client_copy(struct bucket_client *c);
 /* Writes a batch as a new producer, and returns its offset. The history doesn't learn of it. */
 int64_t client_write_probe(struct bucket_client *c, const struct known_log *log);

@@ -76,7 +76,7 @@ const struct judged_point *bucket_judge_find_newest_complete(const struct bucket
     const struct judged_point *newest = NULL;
 
     for (const struct judged_point *p = j->points.v; p < j->points.v + j->points.n; p++)
-        if (!p->root.is_partial && (!newest || strcmp(p->object->key, newest->object->key) > 0) &&
+        if (!p->root.needs_request && (!newest || strcmp(p->object->key, newest->object->key) > 0) &&
             bucket_judge_can_read(j, p->object) && bucket_judge_can_read(j, p->object->receipt))
             newest = p;
     return newest;

@@ -233,6 +233,17 @@ static bool is_visible(const struct cut *cut, const struct sent_record *r)
     return cut->records[r->number] == VISIBLE;
 }
 
+/* Returns the first record of r's transaction that isn't in a stale partition. `r` must not be in one. */
+static const struct sent_record *find_first_fresh(const struct bucket_history *h, const struct cut *cut,
+                                                  const struct sent_record *r)
+{
+    struct sent_record *const *at = &h->records.v[r->transaction->first->number];
+
+    while ((*at)->transaction != r->transaction || cut->logs[(*at)->log->number].is_stale)
+        at++;
+    return *at;
+}
+
 static void check_record(struct bucket_history *h, const struct cut *cut, const struct sent_record *r)
 {
     const struct cut_log *in = &cut->logs[r->log->number];
@@ -244,11 +255,13 @@ static void check_record(struct bucket_history *h, const struct cut *cut, const 
     DEMAND(h, r->log->name,
            r->offset < in->start || r->offset >= in->end || cut->records[r->number] || r->log->is_compacted,
            "%s lacks the record at %" PRId64, cut->name, r->offset);
-    if (!t || cut->is_partial)
+    if (!t || cut->is_partial || in->is_stale)
         return;
-    DEMAND(h, r->log->name, is_visible(cut, r) == is_visible(cut, t->first),
+    const struct sent_record *first = find_first_fresh(h, cut, r);
+
+    DEMAND(h, r->log->name, is_visible(cut, r) == is_visible(cut, first),
            "%s has half a transaction: it %s offset %" PRId64 ", unlike offset %" PRId64 " of %s", cut->name,
-           is_visible(cut, r) ? "has" : "lacks", r->offset, t->first->offset, t->first->log->name);
+           is_visible(cut, r) ? "has" : "lacks", r->offset, first->offset, first->log->name);
     DEMAND(h, r->log->name, t->acked_ns >= cut->began_ns || is_visible(cut, r),
            "%s lacks the transaction at %" PRId64 ", whose commit was acknowledged before it began, at %.3f",
            cut->name, r->offset, (double)t->acked_ns / NS_PER_S);
@@ -305,6 +318,10 @@ static void check_copier(struct bucket_history *h, const struct cut *cut, const 
 
 void history_check_cut(struct bucket_history *h, const struct cut *cut)
 {
+    bool is_copier_stale = false;
+
+    for (int i = 0; i < h->logs.n; i++)
+        is_copier_stale |= h->logs.v[i]->topic < TOPICS && cut->logs[i].is_stale;
     for (int i = 0; i < h->records.n; i++)
         if (cut->logs[h->records.v[i]->log->number].is_there)
             check_record(h, cut, h->records.v[i]);
@@ -317,7 +334,7 @@ void history_check_cut(struct bucket_history *h, const struct cut *cut)
             history_check_start(h, log, cut->logs[i].start, cut->name);
         if (log->topic == KEYED && !cut->logs[i].is_stale)
             check_keys(h, cut, log);
-        if (log->topic == MADE && cut->has_group && !cut->is_partial)
+        if (log->topic == MADE && cut->has_group && !cut->is_partial && !is_copier_stale)
             check_copier(h, cut, log);
     }
 }

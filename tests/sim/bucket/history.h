@@ -8,7 +8,8 @@
  * Of a cut: 5. it has every record and every commit that was acknowledged before it began
  *           6. it has each transaction whole or not at all; that of the copier only with its input and its offset
  *           7. each compacted key has the value that it had at the cut's end
- * A partial cut is spared demand 6, and the commits of demand 5. Its stale partitions are spared demands 5 and 7 too.
+ * Stale partitions are spared demands 5 to 7. A partial cut is spared demand 6 and the commits of demand 5 in all partitions. A point that
+ * lacks only partitions without a leader isn't a partial cut.
  *
  * RISKY may lose records whenever its leader changes, except those that are tiered.
  * Memory: everything stays until the heap is dropped. */
@@ -79,6 +80,7 @@ struct known_log {
     struct uuid id;
     int32_t leader, epoch;
     int64_t created_ns, elected_ns, deleted_ns;
+    int64_t leaderless_until_ns; /* 0: it has always had a leader; NEVER: it has none now */
     int64_t tier_start, tier_end, tier_removed_ns;
     int64_t left_out_until_ns; /* by backup.enable=false; NEVER: it still is */
     VECTOR(struct past_upload) uploads;

@@ -1,4 +1,4 @@
-/* The demands 1 to 5, 8 and 9 of judge.h. */
+/* The demands 1 to 5 and 8 to 10 of judge.h. */
 #include "judge.h"
 #include "base/text/text.h"
 #include "broker/control/controller/control_internal.h"
@@ -140,6 +140,7 @@ static void read_partition(struct bucket_history *h, const struct image_topic *t
     if (!p || (p->leader == log->leader && p->leader_epoch == log->epoch))
         return;
     history_tell(h, log->name, "leader %d in epoch %d", p->leader, p->leader_epoch);
+    log->leaderless_until_ns = p->leader < 0 ? NEVER : min(log->leaderless_until_ns, sim_now(h->s));
     log->leader = p->leader;
     log->epoch = p->leader_epoch;
     log->elected_ns = sim_now(h->s);
@@ -286,10 +287,24 @@ static void check_kind_of_point(const struct bucket_judge *j, const struct judge
 
     DEMAND(j->history, "points", (p->root.lineage != 0) == j->has_inherited, "%s has the lineage %" PRId64,
            p->root.name, p->root.lineage);
-    DEMAND(j->history, "points", p->root.is_partial || !is_during_restore,
+    DEMAND(j->history, "points", p->root.needs_request || !is_during_restore,
            "%s is complete, although the restore hasn't finished", p->root.name);
     tally_add(TALLY_bucket_points_during_a_restore, is_during_restore);
     tally_add(TALLY_bucket_points_of_a_new_lineage, j->has_inherited);
+}
+
+/* An attempt takes less than the grace period. */
+static void check_stale_partitions(const struct bucket_judge *j, const struct judged_point *p)
+{
+    each (in, p->root.partitions) {
+        const struct known_log *log = history_find_log(j->history, in->topic, in->index);
+        const bool has_lacked_leader =
+            log && log->leaderless_until_ns > max(p->began_ns - j->grace_ms * NS_PER_MS, 0);
+
+        DEMAND(j->history, log ? log->name : "points", !in->is_stale || has_lacked_leader,
+               "%s counts as nearly complete, but %s is stale in it", p->root.name,
+               log ? "this partition, which has had a leader," : "an internal topic");
+    }
 }
 
 static void add_point(struct bucket_judge *j, const struct stored_object *o)
@@ -303,11 +318,15 @@ static void add_point(struct bucket_judge *j, const struct stored_object *o)
                                .is_root = true};
     for (int i = 0; i < h->logs.n; i++)
         p->left_out |= (uint32_t)(h->logs.v[i]->left_out_until_ns >= began_ns) << i;
+    const char *nearly = p->root.is_partial ? ", which is nearly complete" : "";
+
     history_tell(h, "points", "node %d writes %s, %.31s%s", o->writer, name, strrchr(o->key, '/') + 1,
-                 p->root.is_partial ? ", which is partial" : "");
+                 p->root.needs_request ? ", which is partial" : nearly);
     *vector_add(&h->arena, &p->root.objects) = o->receipt;
     count_needs(j, &p->root, 1);
     check_kind_of_point(j, p);
+    if (j->view && !p->root.needs_request)
+        check_stale_partitions(j, p);
     note_objects_of_point(j, p);
     spare_if_harmed(j, p);
 }
@@ -327,14 +346,14 @@ static bool has_newer_point(const struct bucket_judge *j, const struct judged_po
     return false;
 }
 
-/* True if the point is complete, and only partial points had followed it by that time. */
+/* True if the point is complete or nearly complete, and only worse points had followed it by that time. */
 static bool is_last_complete(const struct bucket_judge *j, const struct judged_point *p, int64_t at_ns)
 {
     for (const struct judged_point *later = j->points.v; later < j->points.v + j->points.n; later++)
-        if (later->confirmed_ns <= at_ns && !later->root.is_partial &&
-            strcmp(later->object->key, p->object->key) > 0)
+        if (later->confirmed_ns <= at_ns && !later->root.needs_request &&
+            later->root.is_partial <= p->root.is_partial && strcmp(later->object->key, p->object->key) > 0)
             return false;
-    return !p->root.is_partial;
+    return !p->root.needs_request;
 }
 
 static void on_put(struct bucket_judge *j, int node, struct stored_object *o, struct slice content)

@@ -4,12 +4,14 @@
  *          2. no object gets other bytes. Only the sweeper's own do
  *          3. all that a root leads to exists, and stays until no root has needed it for the grace period
  *          4. a point stays until there is one that is backup.retention.ms newer; with wrong clocks, until there is a later one.
- *             A complete point also stays until there is a later complete one
+ *             A complete point also stays until there is a later complete one, and a nearly complete point until there is a later one of
+ *             either kind
  *          5. a tier's start and end never fall, it goes only if a user says so, and its catalog has the records (history.h)
  *          6. each point has each partition, and is a right cut (history.h)
  *          7. a replica deletes no last copy of tiered records whose object was lost before that replica had read it
  *          8. a cluster that finds the points of an earlier one with its id begins a new lineage, and removes nothing of those points
  *          9. no point is complete while the cluster is being restored
+ *         10. in a nearly complete point, only partitions of users' topics are stale, and only those that have just had no leader
  *
  * An object is harmed if the bucket has lost, archived or hidden it. No sweeper can see what lies behind a harmed point, receipt, page or
  * catalog, so such a point is no root any more. A tier always is.

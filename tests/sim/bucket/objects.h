@@ -74,6 +74,7 @@ struct stored_root {
     /* Of a point. */
     VECTOR(struct stored_partition) partitions;
     bool is_partial;
+    bool needs_request; /* it is partial, and not only for want of leaders, so no restore takes it unasked */
     int64_t lineage;
 };
 struct stored_root stored_catalog_read(struct stored_objects *all, const char *name, struct slice ref);

@@ -94,7 +94,7 @@ struct cut judged_point_begin_cut(struct bucket_history *h, const struct judged_
 {
     struct cut cut = history_begin_cut(h, name, p->began_ns);
 
-    cut.is_partial = p->root.is_partial;
+    cut.is_partial = p->root.needs_request;
     for (int i = 0; i < h->logs.n; i++) {
         const struct stored_partition *in = find_partition(p, h->logs.v[i]->id, h->logs.v[i]->index);
         const bool is_left_out = p->left_out >> i & 1;
@@ -139,5 +139,6 @@ void bucket_judge_check_point(struct bucket_judge *j, const struct judged_point 
     history_check_cut(h, &cut);
     arena_drop(&a);
     tally_add(TALLY_bucket_points, 1);
-    tally_add(TALLY_bucket_partial_points, p->root.is_partial);
+    tally_add(TALLY_bucket_partial_points, p->root.needs_request);
+    tally_add(TALLY_bucket_nearly_complete_points, p->root.is_partial && !p->root.needs_request);
 }

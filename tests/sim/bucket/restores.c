@@ -3,7 +3,7 @@
  *   - a restored cluster needs nothing in the original's folder
  *   - a tool that has failed or was killed succeeds when the faults have ended
  *   - no client gets a record of a topic before all partitions of that topic are whole
- *   - a partial point is restored only on request, and no group's offset is then beyond its partition's end
+ *   - a partial point is restored only on request, unless it lacks only partitions without a leader. No group's offset is then beyond its partition's end
  *   - a topic whose objects are lost stays closed, and stops no other topic */
 #include "bucket/restore/restore.h"
 #include "bucket/sweep/sweep.h"
@@ -212,8 +212,10 @@ static void restore_point(struct rehearsal *r, int troubles)
 {
     struct bucket_world *w = r->world;
 
-    if (r->point.root.is_partial)
+    if (r->point.root.needs_request)
         check_refusal_of_partial_point(r);
+    tally_add(TALLY_bucket_restores_of_a_nearly_complete_point,
+              r->point.root.is_partial && !r->point.root.needs_request);
     bucket_client_start(&w->clients, "consumer", peek_until_open, r);
     for (r->failure = "it hasn't run"; troubles > 0 && r->failure; troubles--) {
         bucket_faults_draw(w);

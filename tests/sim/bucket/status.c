@@ -4,6 +4,8 @@
  *   3. if status is OK and shows a point, and a sweep has run since the bucket's last fault, then the bucket has that point or a later
  *      one, and all that the newest complete point needs. restores.c restores the point of one such moment
  *
+ * A point that is partial only because users' partitions had no leader counts as complete here.
+ *
  * "OK" means more moments here than for the operator: a warning that says nothing about the backup is no excuse. */
 #include "cluster/diagnosis.h"
 #include "cluster/image_view.h"
@@ -195,7 +197,7 @@ static void check_ages(struct bucket_world *w, const struct view *v, int64_t ask
     const struct judged_point *newest = NULL;
 
     for (const struct judged_point *p = w->judge.points.v; p < w->judge.points.v + w->judge.points.n; p++)
-        newest = !p->root.is_partial && (!newest || p->began_ns > newest->began_ns) ? p : newest;
+        newest = !p->root.needs_request && (!newest || p->began_ns > newest->began_ns) ? p : newest;
     for (const struct view_broker *b = v->brokers; b < v->brokers + v->n_brokers; b++) {
         if (!b->bucket || !b->bucket->has_point)
             continue;
@@ -204,7 +206,7 @@ static void check_ages(struct bucket_world *w, const struct view *v, int64_t ask
                b->bucket->point_age_ms, newest ? newest->root.name : "none");
         tally_add(TALLY_bucket_ages_checked, 1);
         tally_add(TALLY_bucket_ages_checked_after_a_partial_point,
-                  w->judge.points.v[w->judge.points.n - 1].root.is_partial);
+                  w->judge.points.v[w->judge.points.n - 1].root.needs_request);
     }
     const int64_t since_ns = max(w->status.doubted_ns, newest ? newest->confirmed_ns : 0);
 

@@ -212,13 +212,15 @@ const struct known_log *bucket_world_find_abandoned(const struct bucket_world *w
     return !w->is_restored && lone && lone->is_abandoned && lone->deleted_ns == NEVER ? lone : NULL;
 }
 
-/* While a partition has no leader, points go on and name it, and no other one. */
+/* While a partition has no leader, nearly complete points go on and name it, and no other one. */
 static const char *find_flaw_of_new_point(const struct bucket_world *w, const struct judged_point *p)
 {
     const struct known_log *abandoned = bucket_world_find_abandoned(w);
 
     if (!p || p->began_ns < w->calm_ns)
         return "there is no new restore point";
+    if (p->root.needs_request)
+        return "no restore would take the new points unasked";
     if (p->root.is_partial != (abandoned && abandoned->left_out_until_ns != NEVER))
         return p->root.is_partial ? "the points are still partial"
                                   : "a point is complete without the leader of lone-0";
@@ -229,7 +231,7 @@ static const char *find_flaw_of_new_point(const struct bucket_world *w, const st
     return NULL;
 }
 
-/* Nothing is removed while the last complete point lacks objects, and only a leader could mend that. */
+/* Nothing is removed while the last complete point can't be read, and only a leader could mend that. */
 static bool may_keep_garbage(const struct bucket_world *w)
 {
     const struct bucket_judge *j = &w->judge;
@@ -239,7 +241,7 @@ static bool may_keep_garbage(const struct bucket_world *w)
         return false;
     for (const struct judged_point *p = j->points.v; p < j->points.v + j->points.n; p++)
         complete = p->root.is_partial ? complete : p;
-    return complete && (!complete->is_root || judged_point_find_loss(j, complete, NULL));
+    return complete && !complete->is_root;
 }
 
 const char *bucket_world_find_unswept(struct bucket_world *w)

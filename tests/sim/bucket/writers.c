@@ -1,6 +1,7 @@
 /* The idempotent producers, the transactional ones, and the copier. */
 #include "clients.h"
 #include "proto/bigend.h"
+#include "proto/schema/AddPartitionsToTxn.h"
 #include "proto/schema/InitProducerId.h"
 #include "tests/sim/tally.h"
 
@@ -191,6 +192,44 @@ void client_write_transactions(struct bucket_client *c)
 
     for (txn_producer_begin(&p); !c->all->must_end; client_sleep(c, c->all->pause_ms))
         if (!write_transaction(c, &p))
+            txn_producer_begin(&p);
+}
+
+/* Asks once. Returns true if the coordinator has added the partition to the open transaction. */
+static bool add_lone_partition(struct bucket_client *c, const struct txn_producer *p)
+{
+    struct AddPartitionsToTxnRequest_AddPartitionsToTxnTopic topic = {SLICE(history_topic_name(LONE)),
+                                                                      {&(int32_t){0}, 1}};
+    struct AddPartitionsToTxnRequest *in = caller_in(&c->caller, API_AddPartitionsToTxn);
+
+    in->v3_and_below_transactional_id = SLICE(p->id);
+    in->v3_and_below_producer_id = p->producer_id;
+    in->v3_and_below_producer_epoch = p->epoch;
+    in->v3_and_below_topics.v = &topic;
+    in->v3_and_below_topics.n = 1;
+    const struct AddPartitionsToTxnResponse *out = client_request(c, p->coordinator, 3, in);
+
+    return out && !out->results_by_topic_v3_and_below.v[0].results_by_partition.v[0].partition_error_code;
+}
+
+static bool write_with_lone_topic(struct bucket_client *c, struct txn_producer *p)
+{
+    struct transaction *t = history_add_transaction(c->history);
+
+    if (!send_in_transaction(c, p, t, MADE) || !send_in_transaction(c, p, t, MADE) ||
+        !add_lone_partition(c, p) || !end_transaction(c, p, t))
+        return false;
+    tally_add(TALLY_bucket_commits_that_wait_for_a_lost_partition,
+              t->outcome == OUTCOME_COMMITTED && c->history->current[LONE][0]->is_abandoned);
+    return true;
+}
+
+void client_involve_lone_topic(struct bucket_client *c)
+{
+    struct txn_producer p = {.c = &c->caller, .id = c->name};
+
+    for (txn_producer_begin(&p); !c->all->must_end; client_sleep(c, c->all->pause_ms))
+        if (!write_with_lone_topic(c, &p))
             txn_producer_begin(&p);
 }
 

@@ -52,7 +52,7 @@ static inline void make_originals(const struct sample *s, struct slice out[HOSTI
                                          SLICE("w")};
     partial.partial_why = SLICE("w");
     partial.receipt.names = (struct topic_names){{&(struct topic_name){1, 2, 1}, 1, 1}, 1};
-    ASSERT(!point_write(&w.call, &partial, INT64_MAX) && !damage_write(&w.call, 0, &damage));
+    ASSERT(!point_write(&w.call, &partial, INT64_MAX) && !damage_write(&w.call, FOUND_BY_AUDIT, 0, &damage));
     out[HOSTILE_PARTIAL_POINT] = fields_of(key_of(&partial.id));
     out[HOSTILE_RECEIPT] = fields_of(key_of(&receipt));
     out[HOSTILE_DAMAGE] = fields_of(CLUSTER "/sweep/damage");
@@ -129,7 +129,8 @@ static inline bool use_damage(struct slice fields)
 {
     struct backup_damage damage;
 
-    ASSERT(!sealed_write(&w.call, "sweep/damage", 0, fields) && !damage_read(&w.call, 0, &w.arena, &damage));
+    ASSERT(!sealed_write(&w.call, "sweep/damage", 0, fields) &&
+           !damage_read(&w.call, FOUND_BY_AUDIT, 0, &w.arena, &damage));
     (void)damage_has_chain(&damage, 9);
     return damage.why.len > 0;
 }

@@ -115,7 +115,7 @@ BUCKET_TEST(bucket_format, writes_golden_bytes_of_version_2)
                                          {&(struct lost_tier){TOPIC_ID, 3, 4}, 1, 1},
                                          SLICE("w")};
 
-    CHECK(!point_write(&w.call, &point, INT64_MAX) && !damage_write(&w.call, 7, &damage));
+    CHECK(!point_write(&w.call, &point, INT64_MAX) && !damage_write(&w.call, FOUND_BY_AUDIT, 7, &damage));
     CHECK_STR(hex_between(stored(&id), OBJECT_HEADER_BYTES, SEAL_BYTES), GOLDEN_PARTIAL);
     CHECK_STR(hex_between(stored(&receipt), OBJECT_HEADER_BYTES, stored(&receipt).len - SUMMARY_END),
               GOLDEN_SUMMARY);

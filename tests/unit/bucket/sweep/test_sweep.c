@@ -290,6 +290,46 @@ BUCKET_TEST(bucket_sweep, keeps_the_last_complete_point)
     CHECK(!sweep_times(MANY) && !exists(complete.runs[2].index.id));
 }
 
+/* The last nearly complete point stays too, because a restore takes it. It doesn't replace the last complete one. */
+BUCKET_TEST(bucket_sweep, keeps_the_last_nearly_complete_point)
+{
+    struct sample complete = sample_objects(), nearly = sample_objects(), partial = sample_objects();
+
+    settings.retention_ms = MINUTE_MS;
+    CHECK_OK(point_write(&w.call, &complete.point, INT64_MAX));
+    nearly.point.partial_why = SLICE(NEARLY_COMPLETE_WHY);
+    nearly.point.last_complete = complete.point.id;
+    write_point_after(&nearly.point, complete.point.id, MINUTE_MS);
+    const struct object_id first_nearly = nearly.point.id;
+    write_point_after(&nearly.point, nearly.point.id, MINUTE_MS);
+    partial.point.partial_why = SLICE("why");
+    partial.point.last_complete = nearly.point.id;
+    write_point_after(&partial.point, nearly.point.id, MINUTE_MS);
+    write_point_after(&partial.point, partial.point.id, MINUTE_MS);
+    CHECK(!sweep_times(MANY) && !exists(first_nearly));
+    CHECK(exists(nearly.point.id) && exists(nearly.runs[2].index.id));
+    CHECK(exists(complete.point.id) && exists(complete.runs[2].index.id));
+}
+
+/* A new report of `weir backup verify` makes the next cycle audit, once. */
+BUCKET_TEST(bucket_sweep, audits_after_a_report_of_verify)
+{
+    const struct sample s = sample_objects();
+    struct backup_damage damage;
+
+    CHECK_OK(point_write(&w.call, &s.point, INT64_MAX));
+    CHECK_OK(
+        damage_write(&w.call, FOUND_BY_VERIFY, stamp().cluster, &(struct backup_damage){.why = SLICE("1")}));
+    CHECK_OK(run_round(&watch));
+    s3_server_remove(w.server, key_of(&s.runs[2].index.id));
+    CHECK_OK(run_round(&watch));
+    CHECK_OK(
+        damage_write(&w.call, FOUND_BY_VERIFY, stamp().cluster, &(struct backup_damage){.why = SLICE("2")}));
+    CHECK_EQ(run_round(&watch), E_NOENT);
+    CHECK_OK(damage_read(&w.call, FOUND_BY_AUDIT, stamp().cluster, &w.arena, &damage));
+    CHECK(damage.why.len > 0);
+}
+
 /* The last complete point stays even if the writer of the partial points didn't know of it. */
 BUCKET_TEST(bucket_sweep, keeps_a_complete_point_that_is_not_named)
 {
@@ -363,10 +403,12 @@ BUCKET_TEST(bucket_sweep, takes_an_archived_pack_for_lost)
 
     CHECK_OK(point_write(&w.call, &s.point, INT64_MAX));
     s3_server_archive(w.server, key_of(&s.runs[2].index.id), true);
-    CHECK(sweep_times(1) == E_NOENT && !damage_read(&w.call, stamp().cluster, &w.arena, &damage));
+    CHECK(sweep_times(1) == E_NOENT &&
+          !damage_read(&w.call, FOUND_BY_AUDIT, stamp().cluster, &w.arena, &damage));
     CHECK(damage.point == 1 && damage_has_chain(&damage, 9));
     write_point_after(&fresh.point, s.point.id, 1);
-    CHECK(!run_round(&watch) && !damage_read(&w.call, stamp().cluster, &w.arena, &damage) && !damage.why.len);
+    CHECK(!run_round(&watch) && !damage_read(&w.call, FOUND_BY_AUDIT, stamp().cluster, &w.arena, &damage) &&
+          !damage.why.len);
 }
 
 /* Points are partial while a tiered object is noted as lost. So the note ends when the object is back, also during a hold. */
@@ -381,7 +423,7 @@ BUCKET_TEST(bucket_sweep, ends_damage_during_a_hold)
     CHECK_EQ(sweep_times(1), E_NOENT);
     CHECK_OK(sweep_hold(&w.call, "by hand"));
     s3_server_archive(w.server, key_of(&s.runs[0].index.id), false);
-    CHECK(!sweep_times(MANY) && !damage_read(&w.call, stamp().cluster, &w.arena, &damage));
+    CHECK(!sweep_times(MANY) && !damage_read(&w.call, FOUND_BY_AUDIT, stamp().cluster, &w.arena, &damage));
     CHECK_EQ(damage.tiers.n, 0);
     CHECK(is_held() && exists(s.runs[2].index.id));
 }

@@ -344,10 +344,11 @@ BUCKET_TEST(backup_attempt, needs_no_leader_of_what_it_leaves_out)
     add_topic("t", 1, 10);
     expect_point();
     lose_leader();
-    expect_problem("lost-0 has no leader");
+    CHECK(expect_point().partitions.v[0].is_stale);
     disable_backup("lost");
-    const struct point_partition *p = expect_point().partitions.v;
-    CHECK(p[0].start == 10 && p[0].end == 10);
+    const struct restore_point point = expect_point();
+    CHECK(!point_is_partial(&point));
+    CHECK(point.partitions.v[0].start == 10 && point.partitions.v[0].end == 10);
     end_owner();
 }
 
@@ -489,17 +490,69 @@ BUCKET_TEST(backup_attempt, leaves_out_records)
     end_owner();
 }
 
-/* Without a leader a partition is stale, and keeps what it had. The others go on, no commit is held, and the last complete point stays
- * the one that counts, also for the next owner. */
-BUCKET_TEST(backup_attempt, writes_partial_points_without_a_leader)
+static void refuse_hold(enum cut_step step, struct BackupCutResponse *out)
+{
+    out->error_code = err_wire(step == CUT_HOLD ? E_CONCURRENT_TRANSACTIONS : E_OK);
+}
+
+/* A user's partition without a leader is stale, and keeps what it had. For the others, commits are held as ever, so the point is the one
+ * that counts. It stays that when worse points follow, also for the next owner. */
+BUCKET_TEST(backup_attempt, skips_a_partition_without_a_leader)
 {
     add_topic("lost", 1, 10);
     add_topic("t", 1, 10);
     const struct object_id complete = expect_point().id;
     lose_leader();
     for (int i = 0; i < 2; i++, end_owner()) {
+        const int n_holds = x.n_holds;
+
         x.marks[1].end_offset++;
-        const struct restore_point point = expect_partial_point("lost-0 has no leader");
+        x.on_step = NULL;
+        const struct restore_point point = expect_point();
+        const struct point_partition *p = point.partitions.v;
+
+        CHECK(point_is_nearly_complete(&point));
+        CHECK_EQ(x.n_holds, n_holds + 1);
+        CHECK(p[0].is_stale && p[0].end == 10 && !p[1].is_stale && p[1].end == 11 + i);
+        CHECK(object_id_eq(&point.last_complete, &complete));
+        CHECK_EQ(x.attempt.complete.number, point_number(&point.id));
+
+        x.on_step = refuse_hold;
+        end_owner();
+        const struct restore_point worse = expect_partial_point("broker 2");
+        CHECK(object_id_eq(&worse.last_complete, &point.id));
+        CHECK_EQ(x.attempt.complete.number, point_number(&point.id));
+    }
+}
+
+static void elect_leader_at_hold(enum cut_step step, struct BackupCutResponse *out)
+{
+    if (step == CUT_HOLD)
+        raise_leader_epoch();
+}
+
+/* The cut hasn't waited for the markers of a skipped partition. So no point is complete with that partition, even if a leader comes. */
+BUCKET_TEST(backup_attempt, takes_no_skipped_partition_back)
+{
+    add_topic("lost", 1, 10);
+    add_topic("t", 1, 10);
+    lose_leader();
+    x.on_step = elect_leader_at_hold;
+    expect_problem("lost-0");
+    end_owner();
+}
+
+/* Without a leader an internal partition is stale, and keeps what it had. The others go on, no commit is held, and the last complete point
+ * stays the one that counts, also for the next owner. */
+BUCKET_TEST(backup_attempt, writes_partial_points_without_a_leader)
+{
+    add_topic("_schemas", 1, 10);
+    add_topic("t", 1, 10);
+    const struct object_id complete = expect_point().id;
+    lose_leader();
+    for (int i = 0; i < 2; i++, end_owner()) {
+        x.marks[1].end_offset++;
+        const struct restore_point point = expect_partial_point("_schemas-0 has no leader");
         const struct point_partition *p = point.partitions.v;
 
         CHECK(p[0].is_stale && p[0].end == 10 && !p[1].is_stale && p[1].end == 11 + i);
@@ -723,7 +776,7 @@ BUCKET_TEST(backup_attempt, calls_no_first_point_complete_without_its_tiered_rec
 /* An empty cluster with the id of a burnt one begins a new lineage, and claims no point of the old one. An election begins none. */
 BUCKET_TEST(backup_attempt, begins_a_lineage_after_a_fork)
 {
-    add_topic("t", 1, 10);
+    add_topic("_schemas", 1, 10);
     expect_point();
     end_owner();
     w.image->opening = (struct epoch_opening){++w.image->epoch, ++w.image->offset, 77};

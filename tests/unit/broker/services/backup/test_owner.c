@@ -113,6 +113,22 @@ TEST_EACH(backup_owner, continues_after_its_stand_in, IS_DURING_SURVEY)
     end(&w);
 }
 
+/* If the broker with the lowest id has no bucket, the next broker writes the points. */
+TEST(backup_owner, is_a_broker_with_a_bucket)
+{
+    struct world w;
+
+    begin(&w, NULL);
+    await_point(&w, OWNER);
+    weir_node_crash(w.nodes.v[0], SIM_PROCESS);
+    weir_node_set(w.nodes.v[0], "bucket.url=");
+    weir_node_start(w.nodes.v[0]);
+    three_nodes_run(&w.nodes, WAIT_MS);
+    CHECK(w.nodes.v[0]->ready);
+    await_point(&w, OTHER);
+    end(&w);
+}
+
 /* A new owner numbers its points above one that the bucket doesn't list. Otherwise a restore would take that one for the newest. */
 TEST(backup_owner, numbers_rise_above_an_unlisted_point)
 {

@@ -8,7 +8,7 @@
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/cli/settings.h"
-#include "tools/client/session.h"
+#include "tools/client/doomed_records.h"
 #include <stdlib.h>
 
 /* clang-format off */
@@ -36,6 +36,7 @@ const struct flag flags_configs[] = {
     {"ip", 0, FLAG_TEXT, "ADDRESS", NULL, NULL, "short for --entity-type ips --entity-name ADDRESS"},
     {"ip-defaults", 0, FLAG_BOOL, NULL, NULL, NULL, "short for --entity-type ips --entity-default"},
     FLAG_DRY_RUN,
+    FLAG_YES,
     FLAG_CONTROLLERS,
     FLAGS_CLIENT,
     {0},
@@ -430,12 +431,31 @@ bool configs_send_changes(struct tool *t, struct client_route route, int8_t type
     return !t->ended;
 }
 
+/* Returns true unless the changes shorten the retention of topics, and a person at a terminal then declines. */
+static bool confirm_retention(struct tool *t, const struct configs *s)
+{
+    const enum setting_owner type = s->type->resource == CONFIG_TOPIC ? SETTING_TOPIC : SETTING_BROKER;
+    VECTOR(struct setting_change) changes = {0};
+
+    if (s->type->resource != CONFIG_TOPIC && s->type->resource != CONFIG_BROKER)
+        return true;
+    each (setting, s->add)
+        *vector_add(&t->arena, &changes) =
+            (struct setting_change){type, SLICE(s->name), SLICE(setting->name), SLICE(setting->value)};
+    each (setting, s->remove)
+        *vector_add(&t->arena, &changes) =
+            (struct setting_change){type, SLICE(s->name), SLICE(setting->name), SLICE_NULL};
+    return doomed_confirm_settings(t, changes.v, changes.n);
+}
+
 static void configs_alter(struct tool *t, struct configs *s)
 {
     /* The active controller changes the settings of any broker, but can't describe them first. */
     const bool by_controller = t->to_controllers && s->type->resource == CONFIG_BROKER && *s->name;
 
     if (s->remove.n && !by_controller && !removals_check(t, s))
+        return;
+    if (!confirm_retention(t, s))
         return;
     if (configs_send_changes(t, by_controller ? s->shared : route_for_entity(s, SLICE(s->name)),
                              s->type->resource, s->name, &s->add, &s->remove))

@@ -3,7 +3,7 @@
 #include "tools/cli/commands.h"
 #include "tools/cli/partitions_file.h"
 #include "tools/cli/screen.h"
-#include "tools/client/session.h"
+#include "tools/client/doomed_records.h"
 
 /* clang-format off */
 const struct flag flags_delete_records[] = {
@@ -111,6 +111,18 @@ static void delete_records(struct tool *t, const struct named_partitions *partit
     print_results(t, v, partitions->n);
 }
 
+static bool confirm_deletion(struct tool *t, const struct named_partitions *partitions)
+{
+    struct positions before = {0};
+
+    each (p, *partitions)
+        *vector_add(&t->arena, &before) = (struct position){
+            .topic = p->topic, .partition = p->partition, .leader = NO_PARTITION, .offset = p->offset};
+    doomed_show_records(t, &before);
+    return screen_confirm(t, CONFIRM_AT_TERMINAL, "Records of %d partition%s will be deleted.", partitions->n,
+                          partitions->n == 1 ? "" : "s");
+}
+
 void cmd_delete_records(struct tool *t)
 {
     const char *path = flag_text(&t->flags, "offset-json-file");
@@ -118,10 +130,8 @@ void cmd_delete_records(struct tool *t)
 
     if (!path)
         tool_usage(t, "--offset-json-file FILE is missing; it says which records to delete");
-    if (t->ended || !partitions_file_read(t, path, true, &partitions) ||
-        !screen_confirm(t, CONFIRM_AT_TERMINAL, "Records of %d partition%s will be deleted.", partitions.n,
-                        partitions.n == 1 ? "" : "s") ||
-        !session_begin(t))
+    if (t->ended || !partitions_file_read(t, path, true, &partitions) || !session_begin(t) ||
+        !confirm_deletion(t, &partitions))
         return;
     delete_records(t, &partitions);
 }

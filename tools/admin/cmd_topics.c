@@ -8,7 +8,7 @@
 #include "tools/cli/screen.h"
 #include "tools/cli/settings.h"
 #include "tools/cli/short_form.h"
-#include "tools/client/settings.h"
+#include "tools/client/doomed_records.h"
 #include "tools/client/topic_check.h"
 #include <stdlib.h>
 
@@ -308,6 +308,7 @@ static bool partitions_add(struct tool *t, const struct topics *topics)
     return !t->ended;
 }
 
+/* With `validate_only`, also asks whether valid settings may destroy records. */
 static bool settings_set(struct tool *t, const struct topics *topics, const struct properties *settings,
                          bool validate_only)
 {
@@ -317,7 +318,9 @@ static bool settings_set(struct tool *t, const struct topics *topics, const stru
         each (setting, *settings)
             *vector_add(&t->arena, &changes) = (struct setting_change){
                 SETTING_TOPIC, topics->names[i], SLICE(setting->name), SLICE(setting->value)};
-    return changes.n == 0 || settings_change(t, changes.v, changes.n, validate_only);
+    if (changes.n > 0 && !settings_change(t, changes.v, changes.n, validate_only))
+        return false;
+    return !validate_only || doomed_confirm_settings(t, changes.v, changes.n);
 }
 
 /* Adds partitions and changes settings. Partitions can't be taken back. So the settings are first only
@@ -351,6 +354,7 @@ static bool confirm_and_delete(struct tool *t, const struct topics *topics)
 {
     struct DeleteTopicsRequest *in = session_request(t, API_DeleteTopics);
 
+    doomed_show_topics(t, topics->names, topics->n);
     if (!screen_confirm(t, CONFIRM_AT_TERMINAL, "%d topic%s will be deleted with all records: %.*s%s",
                         topics->n, topics->n == 1 ? "" : "s", STR(topics->names[0]),
                         topics->n > 1 ? " …" : ""))

@@ -9,6 +9,7 @@
 #include "proto/schema/Metadata.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
+#include "tools/client/doomed_records.h"
 #include "tools/reassign/declared.h"
 #include "tools/reassign/moves.h"
 #include <stdlib.h>
@@ -301,7 +302,9 @@ static void add_partitions(struct tool *t, const struct differences *d, bool che
                                 result->error_message);
 }
 
-static void alter_topic_settings(struct tool *t, const struct differences *d, bool check)
+/* Returns the changes of settings, and their number in *count. */
+static const struct setting_change *list_setting_changes(struct tool *t, const struct differences *d,
+                                                         int *count)
 {
     struct setting_change *c = arena_array(&t->arena, struct setting_change, d->n + 1);
     int n = 0;
@@ -310,7 +313,16 @@ static void alter_topic_settings(struct tool *t, const struct differences *d, bo
         if (difference->kind == SETTING_SET || difference->kind == SETTING_UNSET)
             c[n++] = (struct setting_change){SETTING_TOPIC, SLICE(difference->topic), SLICE(difference->name),
                                              difference->to ? SLICE(difference->to) : SLICE_NULL};
-    settings_change(t, c, n, check);
+    *count = n;
+    return c;
+}
+
+static void alter_topic_settings(struct tool *t, const struct differences *d, bool check)
+{
+    int n;
+    const struct setting_change *changes = list_setting_changes(t, d, &n);
+
+    settings_change(t, changes, n, check);
 }
 
 static void delete_pruned_topics(struct tool *t, const struct differences *d)
@@ -333,6 +345,19 @@ static void delete_pruned_topics(struct tool *t, const struct differences *d)
                                 result->error_message);
 }
 
+static void show_losses(struct tool *t, const struct differences *d)
+{
+    VECTOR(struct slice) deleted = {0};
+    int n;
+    const struct setting_change *changes = list_setting_changes(t, d, &n);
+
+    each (difference, *d)
+        if (difference->kind == TOPIC_DELETE)
+            *vector_add(&t->arena, &deleted) = SLICE(difference->topic);
+    doomed_show_topics(t, deleted.v, deleted.n);
+    (void)doomed_show_settings(t, changes, n);
+}
+
 /* Asks for confirmation if the changes delete topics, or may delete records. Returns true if they may be
  * made. */
 static bool confirm_losses(struct tool *t, const struct differences *d)
@@ -349,7 +374,10 @@ static bool confirm_losses(struct tool *t, const struct differences *d)
     if (settings)
         text = arena_printf(&t->arena, "%s%s%d changed setting%s may delete records.", text,
                             topics ? " " : "", settings, settings == 1 ? "" : "s");
-    return !*text || screen_confirm(t, CONFIRM_REQUIRED, "%s", text);
+    if (!*text)
+        return true;
+    show_losses(t, d);
+    return screen_confirm(t, CONFIRM_REQUIRED, "%s", text);
 }
 
 /* Has the cluster validate all changes, and only then makes them, so that a mistake in the file changes

@@ -183,6 +183,7 @@ static const struct {
     {"configs --describe --broker 0" BROKER},
     {"configs --describe --entity-type users" BROKER},
     {"configs --alter --topic t --add-config a=b --delete-config retention.ms" BROKER},
+    {"configs --alter --topic t --add-config retention.bytes=0,retention.ms=1,cleanup.policy=delete" BROKER},
     {"configs --alter --broker-logger 0 --add-config retention.ms=INFO" BROKER},
     {"configs --alter --user t --add-config producer_byte_rate=5 --delete-config t" BROKER},
     {"configs --alter --user t --delete-config SCRAM-SHA-256" BROKER},

@@ -53,11 +53,11 @@ struct api_error check_deletion_protection(const struct image *tip, struct ctl_o
                      STR(t->name), is_by_default ? "the cluster's default for" : "its setting", STR(t->name));
 }
 
-/* Replaces the error code with one that the request's version knows. */
-static struct api_error for_version(const struct ctl_out *o, struct api_error e)
+/* Replaces TOPIC_DELETION_DISABLED with `older` if the request's version doesn't know that error. */
+static struct api_error for_version(const struct ctl_out *o, struct api_error e, enum err older)
 {
     if (e.err == E_TOPIC_DELETION_DISABLED && o->version < DISABLED_SINCE)
-        e.err = E_INVALID_REQUEST;
+        e.err = older;
     return e;
 }
 
@@ -76,7 +76,7 @@ static void add_delete_result(struct DeleteTopicsResponse *resp, struct slice na
 static void delete_topic(const struct image *tip, const struct image_topic *t,
                          struct DeleteTopicsResponse *resp, struct ctl_out *o)
 {
-    struct api_error e = for_version(o, check_deletion_protection(tip, o, t));
+    struct api_error e = for_version(o, check_deletion_protection(tip, o, t), E_POLICY_VIOLATION);
 
     if (!e.err)
         e = spend_mutations(o, STRICT_SINCE, t->partitions.count);
@@ -219,7 +219,7 @@ void decide_delete_topics(const struct image *tip, const void *in, void *out, st
         const struct api_error e = api_error(
             o, E_TOPIC_DELETION_DISABLED, "No topic can be deleted, because delete.topic.enable is false.");
 
-        refuse_all(req, resp, for_version(o, e));
+        refuse_all(req, resp, for_version(o, e, E_INVALID_REQUEST));
         return;
     }
     /* All entries are counted first, because a duplicate also keeps the first entry from being deleted. */

@@ -172,6 +172,15 @@ bool sql_cluster_delete_topic(struct sql_cluster *c, const char *topic, struct s
     bool ok =
         finish_change(&call, rd_kafka_DeleteTopics_result_topics, RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART, e);
 
+    /* The versions of DeleteTopics that librdkafka sends carry no message. */
+    if (call.err == RD_KAFKA_RESP_ERR_POLICY_VIOLATION ||
+        call.err == RD_KAFKA_RESP_ERR_TOPIC_DELETION_DISABLED)
+        return sql_fail(
+            e,
+            "the cluster refuses to delete the topic %s. If it is protected, run `weir configs --alter "
+            "--topic %s --add-config deletion.protection.enable=false`, and delete it again",
+            topic, topic);
+
     /* Wait until the metadata lacks the topic, so that the next statement doesn't find it. The wait is
      * limited, because another client may create the topic again at once. */
     for (int i = 0; ok && partitions > 0 && i < DELETION_CHECKS; i++) {

@@ -58,10 +58,7 @@ static const char *describe_lasting_error(rd_kafka_resp_err_t err, const char *t
         return "no ACL lets this user write with the transactional id of that name";
     case RD_KAFKA_RESP_ERR_GROUP_AUTHORIZATION_FAILED:
         return "no ACL lets this user read as the group of that name";
-    case RD_KAFKA_RESP_ERR_TOPIC_DELETION_DISABLED: /* librdkafka's version of DeleteTopics has no message */
-        return "the topic is protected, or the brokers have delete.topic.enable=false; to lift the "
-               "protection, "
-               "set the topic's deletion.protection.enable=false with `weir configs`";
+    case RD_KAFKA_RESP_ERR_TOPIC_DELETION_DISABLED:
     case RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION:
     case RD_KAFKA_RESP_ERR_INVALID_RECORD:
     case RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP:

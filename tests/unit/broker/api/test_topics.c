@@ -141,7 +141,7 @@ TEST(api_topics, a_protected_topic_is_not_deleted)
     for (int version = 1; version <= 6; version++) {
         out = node_request(w, 0, version,
                            WIRE_BUILD(&w->requests[0], DeleteTopics, .topic = "t", .version = version));
-        CHECK_EQ(out->responses.v[0].error_code, version < 3 ? 42 : 73);
+        CHECK_EQ(out->responses.v[0].error_code, version < 3 ? 44 : 73);
     }
     const struct uuid id = topic_metadata(w, 0, 13, "t", false)->topic_id;
     out = node_request(w, 0, -1, WIRE_BUILD(&w->requests[0], DeleteTopics, .topic_id = id));

@@ -41,8 +41,8 @@ struct sweep_watch {
     int64_t since;    /* the io_clock() time at which this broker has first seen `version` */
     /* How many cycles have found objects missing or damaged, since the last check that found none. */
     int64_t n_damaged_cycles;
-    uint64_t
-        verified_hash; /* identifies the last report of `weir backup verify` that an audit has followed */
+    /* Identifies the last report of `weir backup verify` that an audit has followed. */
+    uint64_t verified_hash;
 };
 
 struct sweep_amount {

@@ -50,7 +50,7 @@ def test_a_deletion_shows_the_bytes_and_the_groups_that_are_behind(orders, tmp_p
         assert re.search(r"orders: 100 records, 10\d KB\. 2 groups haven't read them: slow \(90 unread\), billing \(30 unread\)\.",
                          declined(orders, *command))
     assert "orders" in clients.topics(orders)
-    on_terminal(orders, "topics delete orders", typed="y\n")
+    assert "`weir topics undelete orders`" in on_terminal(orders, "topics delete orders", typed="y\n")
     assert "orders" not in clients.topics(orders)
 
 
@@ -102,3 +102,16 @@ def test_yes_pipes_and_kafkas_script_names_never_ask(orders, tmp_path, monkeypat
         monkeypatch.setattr(support, "WEIR", tmp_path / script)
         assert "destroys" not in on_terminal(orders, command)
     assert "orders" not in clients.topics(orders)
+
+
+def test_a_protected_topic_says_how_to_lift_the_protection(node):
+    """The cluster's default doesn't keep `weir check` from cleaning up."""
+    node.weir("configs --alter --broker-defaults --add-config deletion.protection.enable=true")
+    node.weir("topics --create --topic t")
+    node.weir("check")
+    assert set(clients.topics(node)) == {"t"}
+    sql = node.weir("sql", "CREATE STREAM s (a INT) WITH (KAFKA_TOPIC='t', VALUE_FORMAT='JSON'); DROP STREAM s DELETE TOPIC;", code=1)
+    assert "deletion.protection.enable=false" in sql.stderr
+    advice = re.search(r"run `weir (.*)`", node.weir("topics delete t", code=1).stderr)[1]
+    node.weir(advice)
+    node.weir("topics delete t")

@@ -382,6 +382,9 @@ static void topics_delete(struct tool *t)
     row_begin(&t->rows, NULL);
     row_int(&t->rows, "deleted", topics.n);
     row_end(&t->rows);
+    if (topics.n > 0 && screen_is_terminal(t))
+        rows_printf(&t->rows, "If that was a mistake, `weir topics undelete %.*s` may still bring it back.\n",
+                    STR(topics.n == 1 ? topics.names[0] : SLICE("NAME")));
 }
 
 /* ---- Arguments ---- */

@@ -73,8 +73,8 @@ struct attempt {
     enum attempt_outcome outcome;
     bool hurries;                     /* much is left to upload, so the next attempt should follow at once */
     char problem[BUCKET_PROBLEM_MAX]; /* why the attempt has written no usable restore point */
-    char skipped
-        [BUCKET_PROBLEM_MAX]; /* names the first skipped partition that the point needs; may be empty */
+    /* Names the first skipped partition that the point needs; may be empty. */
+    char skipped[BUCKET_PROBLEM_MAX];
     /* For how long this attempt has kept the brokers from deleting records: from the step CUT_KEEP to
      * CUT_END. */
     int64_t held_ns;

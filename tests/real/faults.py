@@ -379,6 +379,7 @@ def flip_in_several_replicas(world, node, rng):
 def all_down(world, rng):
     """The disks keep all that was written, so the two intact ones have each acknowledged record between them."""
     nodes, how = world.cluster.nodes, rng.choice(["stop", "kill", "reboot"])
+    world.has_had_outage = True
     (outages.stop if how == "stop" else outages.kill)(*rng.sample(nodes, len(nodes)))
     yield f"after a {how} of all"
     for node in rng.sample(nodes, len(nodes)):

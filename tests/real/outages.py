@@ -1,6 +1,7 @@
 """Three machines that are set up as in the manual, their outages, and the records that they have acknowledged."""
 import contextlib
 import itertools
+import json
 import shutil
 
 import pytest
@@ -17,6 +18,14 @@ from real.single_records import fetch
 SEGMENT_BYTES, VALUE_BYTES = 8192, 320
 PER_SEGMENT = 20  # records, each in a batch of its own
 NOT_YET = (OSError, KeyError, KafkaException, NotWhole)
+
+
+def is_content(target, may_warn_of_loss):
+    """Returns true if `weir status` finds no problem. The warning that records may be lost stays for an hour, so it can be let pass."""
+    status = target.weir("status --json", code=None)
+    if status.returncode != 1 or not may_warn_of_loss:
+        return status.returncode == 0
+    return all(found["level"] == "OK" or " may be lost: " in found["what"] for found in json.loads(status.stdout)["findings"])
 
 
 def soak(*values):
@@ -167,8 +176,10 @@ class Site(Cluster):
             return {t: len(lost) for t, records in self.acknowledged.items() if (lost := records.items() - self.read(t).items())}
         until("all acknowledged records are served", lambda: not missing(), ignore=NOT_YET, state=missing, longest_pause=0.3)
 
-    def check_healed(self):
-        """After a scrub, all replicas have all acknowledged records and can lead, all nodes vote, and `weir status` is content."""
+    def check_healed(self, warns_of=None):
+        """After a scrub, all replicas have all acknowledged records and can lead, all nodes vote, and `weir status` is content.
+        `warns_of` is a part of the event about a decision that may have given up records. Without it there must be no such event,
+        except after a power cut: whether an election then waits for all machines depends on how quickly they start."""
         self.wait_in_sync()
         self.write(1)
         self.weir("scrub")
@@ -177,7 +188,11 @@ class Site(Cluster):
         self.elect_preferred_leaders()
         self.check_served()
         wait_for_voters(self, self.nodes)
-        until("`weir status` is content", lambda: self.weir("status", code=None).returncode == 0, state=self.status, longest_pause=0.5)
+        losses = self.weir("events --kind loss").stdout
+        if warns_of:
+            assert warns_of in " ".join(losses.split()) and " may be lost: " in " ".join(self.status().split())
+        may_warn = warns_of or "power cut" in losses
+        until("`weir status` is content", lambda: is_content(self, may_warn), state=self.status, longest_pause=0.5)
 
     def _compare_replicas(self, topic, end):
         return compare_replicas([folder(node, topic) for node in self.nodes], reached=end, compacted=True)  # the keys are unique

@@ -83,7 +83,7 @@ def test_single_voter_is_recovered_without_the_missing_changes(single_voter):
     refusal(node)
     assert "Recovered" in weir("quorum", "recover", "--data", node.data, "--give-up-missing-changes").stdout
     assert read_values(node.start(), "t0") == [b"x"]
-    assert "may be lost" in node.weir("status", code=1).stdout and "t0-0" in node.weir("events --kind loss").stdout
+    assert "may be lost" in node.weir("status", code=1).stdout and "quorum recover" in node.weir("events --kind loss --topic t0").stdout
     assert (node.data / "late-0").exists() and not strays(node.data)
     create_topics(node, "after")
 

@@ -181,7 +181,7 @@ def test_an_operator_may_remove_all_deleted_files(tmp_path, end):
     end(*site.nodes)
     for node in site.nodes:
         remove(node.data, "**/*.deleted")
-    site.start().check_healed()
+    site.start().check_healed(warns_of="accepted as complete")
     until("all are verified", lambda: "aren't verified" not in site.status())
     assert not any("with a copy from" in node.output() for node in site.nodes)
 

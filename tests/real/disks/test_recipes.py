@@ -89,7 +89,7 @@ def test_records_that_a_forced_election_has_dropped_are_produced_again(site):
     assert "CRITICAL" in site.wait_for_status("no longer have (orders-0 on broker")
     follow(site, "Records were set aside")
     assert list(site.read("orders").values()) == everything
-    site.check_healed()
+    site.check_healed(warns_of="unclean election")
 
 
 # ---- machines and disks ----
@@ -101,7 +101,7 @@ def test_two_machines_go_on_after_a_power_cut_and_the_third_is_replaced(site):
     start(site.node(1), site.node(2))
     site.write(1)
     follow(site, "Replace a machine")
-    site.check_healed()
+    site.check_healed(warns_of="after a power cut")
 
 
 @pytest.mark.soak
@@ -132,7 +132,7 @@ def test_one_machine_keeps_all_records_when_two_are_lost(site, variant):
     if variant == "killed":
         survivor.kill()
     follow(site, "Replace two machines")
-    site.check_healed()
+    site.check_healed(warns_of="weir quorum recover")
 
 
 def test_a_machine_from_a_snapshot_catches_up(site):
@@ -239,7 +239,7 @@ def test_a_restore_of_the_metadata_elects_no_replica_that_has_fallen_behind(site
     for node in site.nodes:
         shutil.rmtree(node.data / METADATA_LOG)
     follow(site, "Restore the metadata")
-    site.check_healed()
+    site.check_healed(warns_of="weir quorum recover")
 
 
 @pytest.mark.soak
@@ -258,7 +258,7 @@ def test_a_restore_of_the_metadata_waits_for_late_brokers(site):
             until("a.example is ready", site.node(1).is_ready)
             site.wait_for_status("broker 1 has offsets")
         type_line(site, where, command)
-    site.check_healed()
+    site.check_healed(warns_of="weir quorum recover")
 
 
 @pytest.mark.soak
@@ -317,4 +317,4 @@ def test_only_the_records_that_no_replica_has_are_given_up(site):
     damage_offset_14_everywhere(site)
     follow(site, "Consumers stop at an offset")
     del site.acknowledged["orders"][14]
-    site.check_healed()
+    site.check_healed(warns_of="skipped the damage")

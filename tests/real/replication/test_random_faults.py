@@ -33,6 +33,7 @@ from harness.replica_files import NotWhole, check_indexes_and_epochs, compare_re
 from harness.wait import until
 from real.controllers import FREQUENT_SNAPSHOTS, others, wait_for_voters
 from real.faults import FAULTS, Disk, Partition, use_own_boot_id
+from real.outages import is_content
 from real.random_requests import seeded_random
 from real.workload import COMPACTED, KEYED, OFFSETS, PLAIN, TRANSACTION_STATE, TRANSACTIONAL, Workload
 
@@ -69,6 +70,7 @@ class World:
     def __init__(self, directory, stack, measures_memory=True):
         JavaProducer.build()  # before the test gets its private network
         self.cluster = Cluster(directory, settings=SETTINGS)
+        self.has_had_outage = False  # after an outage of all nodes, weir can't always prove that nothing is lost, and warns
         self.network, self.disks, self.survivor = Network(self.cluster), {}, self.cluster.node(1)
         for node in self.cluster.nodes:
             below = stack.enter_context(Image(node.dir / "below", 160))
@@ -114,7 +116,8 @@ class World:
                 if partition not in found:
                     found[partition] = self._compare_replicas(partition)
             for node in self.cluster.nodes:
-                if (status := node.weir("status", code=None)).returncode != 0:
+                if not is_content(node, may_warn_of_loss=self.has_had_outage):
+                    status = node.weir("status", code=None)
                     raise NotWhole(f"`weir status` at node {node.id}: {status.stdout}{status.stderr}")
             return True
 

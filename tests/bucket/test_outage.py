@@ -9,6 +9,7 @@ from harness import clients
 from harness.wait import until
 from real.monitored import Browser, serve_metrics
 from real.monitoring.test_monitoring import Prometheus
+from sql.support import Ui
 
 QUICK = ("backup.interval.ms=200", "remote.log.manager.task.interval.ms=100", "log.retention.check.interval.ms=100")
 
@@ -38,13 +39,14 @@ def test_clients_go_on_and_the_status_says_how_long_the_disks_last(start_cluster
 
 @pytest.mark.needs("chromium", "chromedriver")
 def test_both_pages_show_the_age_of_the_backup(start_cluster, tmp_path):
-    """`weir ui` draws the same section as the status page, from `weir status --overview`."""
     cluster = start_cluster(*QUICK, nodes=1)
     cluster.stop()
     node = serve_metrics(cluster.nodes[0]).start()
     clients.create_topic(cluster, "t")
-    Browser(tmp_path / "browser").show_page(node).wait_for_texts("the last complete restore point is")
-    assert json.loads(cluster.weir("status", "--overview").stdout)["backup"]["age"] >= 0
+    browser = Browser(tmp_path / "browser")
+    for url in (f"http://{node.host}:{node.metrics_port}/", Ui(tmp_path, node).url):
+        browser.call("/url", {"url": url})
+        browser.wait_for_texts("the last complete restore point is")
 
 
 @pytest.mark.soak

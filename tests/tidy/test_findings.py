@@ -73,7 +73,8 @@ def test_each_alert_uses_only_metrics_that_exist():
     assert {name for name in used if not {name, re.sub("_(sum|count)$", "", name)} & metrics} == set()
 
 
-def test_each_decision_that_gives_up_records_is_a_warning_that_begins_with_its_partition():
+def test_each_decision_that_gives_up_records_is_a_documented_warning_about_its_partition():
     lines = dict(re.findall(r'TRACE_ROW\((\w+), (?:WARN|ERROR), \w+,\s*"([^"]*)"', code("base/trace.def")))
     decisions = re.findall(r"LOSS\((\w+)\)", code("broker/events/losses.def"))
     assert decisions and [name for name in decisions if not re.match(r"(%s|%\.\*s-%d): ", lines.get(name, ""))] == []
+    assert [name for name in decisions if f"| `{name}` |" not in (ROOT / "docs/monitoring.md").read_text()] == []

@@ -738,12 +738,6 @@ static void racks_check(struct examination *x)
 
 /* ---- groups ---- */
 
-static void lagging_groups_report(struct examination *x, enum finding_id id, enum finding_id advice,
-                                  const struct subjects *groups, int64_t lag)
-{
-    add_group_cause(x, id, advice, groups, arena_printf(x->arena, "%lld", (long long)lag));
-}
-
 /* Reports groups that keep rebalancing, and groups whose unread records retention is about to delete or has
  * deleted. */
 static void troubled_groups_check(struct examination *x)
@@ -767,9 +761,9 @@ static void troubled_groups_check(struct examination *x)
     add_cause(x, FINDING_GROUP_KEEPS_REBALANCING, &rebalancing,
               arena_printf(x->arena, "%s%.*s", rebalancing.n > 1 ? "in the first, " : "", STR(reason)));
     x->causes[FINDING_GROUP_KEEPS_REBALANCING].groups = subjects_copy(x->arena, &rebalancing);
-    lagging_groups_report(x, FINDING_RETENTION_OVERTAKES, FINDING_MAY_DESCRIBE_GROUPS, &endangered,
-                          used / 10);
-    lagging_groups_report(x, FINDING_GROUP_LOST_RECORDS, FINDING_MAY_DESCRIBE_GROUPS, &overtaken, 0);
+    add_group_cause(x, FINDING_RETENTION_OVERTAKES, FINDING_MAY_DESCRIBE_GROUPS, &endangered,
+                    arena_printf(x->arena, "%d", used / 10));
+    add_group_cause(x, FINDING_GROUP_LOST_RECORDS, FINDING_MAY_DESCRIBE_GROUPS, &overtaken, "");
 }
 
 static void groups_check(struct examination *x)
@@ -777,13 +771,16 @@ static void groups_check(struct examination *x)
     const struct view *v = x->view;
     struct subjects groups = {0};
     int64_t lag = 0;
+    bool is_lower_bound = false;
 
     troubled_groups_check(x);
     each (group, v->lagging) {
         subject_add(&groups, group->id);
         lag = count_add(lag, group->lag);
+        is_lower_bound |= group->is_lower_bound;
     }
-    lagging_groups_report(x, FINDING_CONSUMERS_BEHIND, FINDING_MAY_DESCRIBE_GROUPS, &groups, lag);
+    add_group_cause(x, FINDING_CONSUMERS_BEHIND, FINDING_MAY_DESCRIBE_GROUPS, &groups,
+                    view_lag_text(x->arena, lag, is_lower_bound));
 }
 
 /* Reports share groups that fall behind. A group whose dead letters are stuck is reported only for that,
@@ -793,6 +790,7 @@ static void share_groups_check(struct examination *x)
     struct subjects behind = {0}, stuck = {0};
     struct slice reason = SLICE("");
     int64_t lag = 0, waiting = 0;
+    bool is_lower_bound = false;
 
     each (g, x->view->share_groups) {
         if (g->stuck > 0) {
@@ -802,9 +800,11 @@ static void share_groups_check(struct examination *x)
         } else if (g->falls_behind) {
             subject_add(&behind, g->id);
             lag = count_add(lag, g->lag);
+            is_lower_bound |= g->is_lower_bound;
         }
     }
-    lagging_groups_report(x, FINDING_SHARE_GROUPS_BEHIND, FINDING_MAY_DESCRIBE_SHARE_GROUPS, &behind, lag);
+    add_group_cause(x, FINDING_SHARE_GROUPS_BEHIND, FINDING_MAY_DESCRIBE_SHARE_GROUPS, &behind,
+                    view_lag_text(x->arena, lag, is_lower_bound));
     add_cause(x, FINDING_DEAD_LETTERS_STUCK, &stuck,
               arena_printf(x->arena, "%.*s (%lld waiting)", STR(reason), (long long)waiting));
     x->causes[FINDING_DEAD_LETTERS_STUCK].groups = subjects_copy(x->arena, &stuck);

@@ -245,6 +245,7 @@ static void add_share_group(struct arena *a, struct view *v, const struct NodeSt
     }
     struct view_share_group *g = &v->share_groups.v[at];
     g->lag = max(g->lag, from->lag); /* just after a coordinator has moved, two brokers may report the lag */
+    g->is_lower_bound |= from->is_lower_bound;
     g->falls_behind |= from->falls_behind;
     g->redelivered = count_add(g->redelivered, from->redelivered);
     g->rejected = count_add(g->rejected, from->rejected);
@@ -345,8 +346,8 @@ void view_add_status(struct arena *a, struct view *v, struct view_broker *b,
         *vector_add(a, &v->troubled) =
             (struct view_troubled_group){g->group, g->rebalance_reason, g->retention_used};
     }
-    each (lagging_group, status->lagging_groups)
-        *vector_add(a, &v->lagging) = (struct view_lagging_group){lagging_group->group, lagging_group->lag};
+    each (g, status->lagging_groups)
+        *vector_add(a, &v->lagging) = (struct view_lagging_group){g->group, g->lag, g->is_lower_bound};
 }
 
 const struct NodeStatusResponse_BucketStatus *view_backup(const struct view *v)
@@ -355,4 +356,9 @@ const struct NodeStatusResponse_BucketStatus *view_backup(const struct view *v)
         if (!b->fenced && b->bucket && b->bucket->point_interval_ms > 0)
             return b->bucket;
     return NULL;
+}
+
+const char *view_lag_text(struct arena *a, int64_t lag, bool is_lower_bound)
+{
+    return arena_printf(a, "%s%lld", is_lower_bound ? "at least " : "", (long long)lag);
 }

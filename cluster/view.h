@@ -152,6 +152,7 @@ struct view_loss {
 struct view_lagging_group {
     struct slice id;
     int64_t lag;
+    bool is_lower_bound; /* the lag may be higher, because some partition couldn't be measured */
 };
 
 /* A consumer group that keeps rebalancing, or is about to lose unread records to retention. */
@@ -168,7 +169,8 @@ struct view_troubled_group {
 enum { VIEW_SHARE_GROUPS_MAX = 10000 };
 struct view_share_group {
     struct slice id;
-    int64_t lag; /* -1 if the lag is unknown */
+    int64_t lag;         /* -1 if the lag is unknown */
+    bool is_lower_bound; /* as in view_lagging_group */
     bool falls_behind;
     /* Counts of records that were delivered again, that consumers rejected, and that were given up at the
      * delivery limit. See share_counts.h. */
@@ -274,3 +276,5 @@ void view_add_status(struct arena *a, struct view *v, struct view_broker *b,
 /* Returns the bucket status of the broker that writes the backup's restore points (the states to which the
  * cluster can be restored). Returns NULL if no broker writes them. */
 const struct NodeStatusResponse_BucketStatus *view_backup(const struct view *v);
+/* Returns a text such as "1200" or "at least 1200". */
+const char *view_lag_text(struct arena *a, int64_t lag, bool is_lower_bound);

@@ -92,6 +92,7 @@ struct collector {
     struct collection *current;   /* the collection in progress */
     struct collection *newest;    /* the last finished collection, to which the collector holds a reference */
     int shares_out;               /* the shares that their loops haven't returned yet */
+    struct lag_source *lag_source;
     /* One lag query at a time, so that copies of offsets don't pile up if a serving loop hangs. */
     bool finds_lag;
     struct msg again; /* serves waiting requests with `newest`, and completes a stop */
@@ -787,8 +788,11 @@ static void group_lag_request(struct collection *c)
 
     c->of->finds_lag = true;
     s->held = slot_hold(c->of->slot);
-    s->lag = (struct group_lag){
-        .net = c->of->net, .image = s->held->image, .arena = &s->arena, .done = on_group_lag_done};
+    s->lag = (struct group_lag){.net = c->of->net,
+                                .source = c->of->lag_source,
+                                .image = s->held->image,
+                                .arena = &s->arena,
+                                .done = on_group_lag_done};
     group_lag_start(&s->lag);
 }
 
@@ -876,7 +880,8 @@ void collect(struct collector *c, struct collect_wait *w)
     list_add(&c->current->waiting, &w->link);
 }
 
-struct collector *collector_new(struct net_loop *net, struct image_slot *slot, enum collector_kind kind)
+struct collector *collector_new(struct net_loop *net, struct image_slot *slot, struct lag_source *lag_source,
+                                enum collector_kind kind)
 {
     struct collector *c = heap_alloc(net->node->heap, sizeof(*c));
 
@@ -884,6 +889,7 @@ struct collector *collector_new(struct net_loop *net, struct image_slot *slot, e
     c->loop = net->loop;
     c->net = net;
     c->kind = kind;
+    c->lag_source = lag_source;
     c->slot = kind == COLLECT_ALL ? slot : NULL;
     c->system = c->slot ? system_reader_new(c->node, c->loop) : NULL;
     list_init(&c->served);

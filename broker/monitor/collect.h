@@ -28,6 +28,7 @@ enum collector_kind {
 };
 
 struct collector;
+struct lag_source;
 struct collection {
     struct numbers numbers;
     /* private */
@@ -50,8 +51,9 @@ struct collect_wait {
 };
 
 /* Creates the collector of the node's metrics, on the monitor's event loop `net`. `slot` has the newest
- * metadata image. */
-struct collector *collector_new(struct net_loop *net, struct image_slot *slot, enum collector_kind kind);
+ * metadata image. Only COLLECT_ALL needs a `lag_source`. */
+struct collector *collector_new(struct net_loop *net, struct image_slot *slot, struct lag_source *lag_source,
+                                enum collector_kind kind);
 void collect(struct collector *c, struct collect_wait *w);
 /* Sets whether too many controllers are dead to elect a leader. While `is` is true, the metrics show no
  * active controller. Any event loop may call this function. */

@@ -66,8 +66,12 @@ void group_details_read(struct group_details *d)
     consumer->group_ids.v = classic->groups.v = streams->group_ids.v = share->group_ids.v = &d->id;
     consumer->group_ids.n = classic->groups.n = streams->group_ids.n = share->group_ids.n = 1;
     d->channel = channel_new(&o, "monitor");
-    d->lag = (struct group_lag){
-        .net = d->net, .image = d->image, .arena = d->arena, .only = d->id, .done = on_lag_found};
+    d->lag = (struct group_lag){.net = d->net,
+                                .source = d->lag_source,
+                                .image = d->image,
+                                .arena = d->arena,
+                                .only = d->id,
+                                .done = on_lag_found};
     d->pending = 1;
     /* The group's type is unknown, so the requests for all types are sent at once. */
     describe(d, &d->consumer, API_ConsumerGroupDescribe, consumer);
@@ -100,6 +104,7 @@ struct group {
     struct slice state, protocol, assignor;
     VECTOR(struct member) members;
     VECTOR(struct row) rows;
+    bool is_lower_bound;     /* the lag of some partition couldn't be measured */
     int64_t task_partitions; /* how many partitions the Streams tasks seen so far read */
 };
 
@@ -212,6 +217,7 @@ static void add_share_rows(
         each (p, topic->partitions) {
             const bool known = !p->error_code && p->lag >= 0;
 
+            g->is_lower_bound |= is_share_lag_unmeasured(p);
             *vector_add(g->arena, &g->rows) =
                 (struct row){.offsets = {.topic = topic->topic_name,
                                          .partition = p->partition_index,
@@ -298,9 +304,11 @@ static enum err group_join_responses(struct group *g, const struct group_details
         return d->share_offsets.call.err;
     if (is_share_group && share_offsets->groups.n == 1)
         add_share_rows(g, &share_offsets->groups.v[0]);
-    each (p, d->lag.partitions)
+    each (p, d->lag.partitions) {
         *vector_add(g->arena, &g->rows) =
             (struct row){.offsets = *p, .lag = p->end > p->committed ? p->end - p->committed : 0};
+        g->is_lower_bound |= p->end < 0;
+    }
     sort(g->rows.v, g->rows.n, sizeof(struct row), by_partition);
     if (d->consumer.call.err || d->classic.call.err)
         return d->consumer.call.err ? d->consumer.call.err : d->classic.call.err;
@@ -347,6 +355,7 @@ static void rows_write(struct json *j, const struct group *g)
     each (row, g->rows)
         lag = count_add(lag, row->lag);
     json_int(j, "lag", lag);
+    json_bool(j, "isLowerBound", g->is_lower_bound);
     json_int(j, "partitionCount", g->rows.n);
     json_open(j, "partitions", '[');
     for (int i = 0; i < g->rows.n && i < GROUP_PARTITIONS_SHOWN; i++) {

@@ -17,6 +17,7 @@ struct json;
 
 struct group_details {
     struct net_loop *net; /* the monitor's loop */
+    struct lag_source *lag_source;
     const struct image *image;
     struct slice id;
     struct arena *arena;
@@ -37,7 +38,7 @@ struct group_details {
  * set the fields of `d` from `net` to `done`. The node's serving loops must have started. */
 void group_details_read(struct group_details *d);
 /* Writes the group's details as JSON. Call it after d->done has run. For example:
- *     "group":{"state":"Stable", "protocol":"classic", "assignor":"range", "lag":7, "memberCount":1, "partitionCount":1,
+ *     "group":{"state":"Stable", "protocol":"classic", "assignor":"range", "lag":7, "isLowerBound":false, "memberCount":1, "partitionCount":1,
  *              "members":[{"id":"…", "instance":null, "client":"…", "host":"…", "partitions":1, "lag":7}],
  *              "partitions":[{"topic":"a", "partition":0, "committed":3, "end":10, "lag":7, "member":"…", "client":"…"}]}
  * After an error, the output is "group":{"error":"…"}. "end" is -1 if the end offset is unknown. In a share

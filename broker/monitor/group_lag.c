@@ -47,8 +47,7 @@ static void want_ages_of_next_copy(struct msg *msg);
 static void start_summing_lags(struct record_ages *ages);
 static void sum_next_copy(struct msg *msg);
 static void survey_share_groups(struct group_lag *l);
-static void stop_channel(struct msg *call);
-static void on_channel_stopped(struct msg *call);
+static void finish(struct msg *call);
 
 /* ---- 1. copy the committed offsets ---- */
 
@@ -59,18 +58,18 @@ void group_lag_start(struct group_lag *l)
     const int32_t n = offsets ? (int32_t)offsets->partitions.count : 0;
     const struct image_partition *only =
         l->only.p ? coordinator_partition(l->image, &group_coordinator, l->only) : NULL;
-    const struct channel_options o = {
-        .home = l->net->loop, .net = l->net, .to = DIAL_BROKERS, .timeout_ms = GROUP_LAG_MS};
 
-    l->channel = channel_new(&o, "monitor");
+    lag_source_forget_deleted_topics(l->source, l->image);
     /* The last call may take GROUP_LAG_MS more, and the status page waits only 2 s for a node. */
     l->shares = (struct share_survey){.net = l->net,
-                                      .channel = l->channel,
+                                      .channel = l->source->channel,
                                       .image = l->image,
                                       .arena = l->arena,
                                       .deadline = loop_now(l->net->loop) + NS_PER_S};
     arena_init(&l->scratch, node->heap, SIZE_MAX);
     end_offsets_init(&l->ends, l->net, on_end_offsets_known);
+    l->ends.is_patient =
+        true; /* A timeout would close a connection that a distant leader is still setting up. */
     l->copies = arena_array(&l->scratch, *l->copies, n);
     for (int32_t i = 0; i < n; i++) {
         const struct image_partition *p = image_partition(offsets, i);
@@ -87,7 +86,7 @@ void group_lag_start(struct group_lag *l)
                   on_offsets_copied);
     }
     if (l->n_copies == 0)
-        end_offsets_request(&l->ends, l->image, l->channel);
+        end_offsets_request(&l->ends, l->image, l->source->channel);
 }
 
 static const struct walked_group *copy_facts(struct arena *a, struct walked_group facts)
@@ -170,7 +169,7 @@ static void on_offsets_copied(struct msg *msg)
     if (!c->complete)
         loop_call(l->net->loop, c->owner->loop, &c->msg, copy_committed_offsets, on_offsets_copied);
     else if (--l->copying == 0)
-        end_offsets_request(&l->ends, l->image, l->channel);
+        end_offsets_request(&l->ends, l->image, l->source->channel);
 }
 
 /* ---- 3. get the ages of unread records ---- */
@@ -208,7 +207,7 @@ static void want_ages_of_next_copy(struct msg *msg)
     struct group_lag *l = container_of(msg, struct group_lag, step);
 
     if (l->only.p || l->next_copy == l->n_copies) {
-        record_ages_request(&l->ages, l->net->loop, l->channel);
+        record_ages_request(&l->ages, l->net->loop, l->source->channel);
         return;
     }
     struct offsets_copy *c = &l->copies[l->next_copy++];
@@ -232,15 +231,27 @@ static void start_summing_lags(struct record_ages *ages)
 }
 
 /* Adds the lag of the piece's partitions to `g`, the numbers of one group for one topic. */
-static void add_piece_lag(const struct piece *p, struct group_numbers *g, int64_t wall_ms)
+static void add_piece_lag(struct group_lag *l, const struct piece *p, struct group_numbers *g,
+                          int64_t wall_ms)
 {
+    if (!p->ends)
+        return;
+    int64_t *last_ends = lag_source_last_ends(l->source, p->ends->topic);
+
     for (int32_t i = 0; i < p->n; i++) {
         const struct partition_offset *c = &p->v[i];
+
+        if (!topic_ends_has(p->ends, c->partition))
+            continue;
         int64_t end = end_offset(p->ends, c->partition);
 
-        g->has_unknown_age |= end < 0 && topic_ends_has(p->ends, c->partition);
-        if (end < 0)
-            continue;
+        if (end >= 0) {
+            last_ends[c->partition] = end;
+        } else {
+            end = max(last_ends[c->partition], c->offset);
+            g->unmeasured++;
+            g->has_unknown_age = true;
+        }
         g->partitions++;
         g->end += (uint64_t)end;
         g->moved_ms = max(c->moved_ms, g->moved_ms);
@@ -266,7 +277,7 @@ static void list_piece_partitions(struct group_lag *l, const struct piece *p)
 
 /* Adds the facts about a whole group, at the group's last piece. The group's topics are the last rows of
  * l->groups. */
-static void add_activity(struct group_lag *l, const struct piece *end, bool lacks_topic)
+static void add_activity(struct group_lag *l, const struct piece *end)
 {
     int first = l->n;
 
@@ -282,7 +293,6 @@ static void add_activity(struct group_lag *l, const struct piece *end, bool lack
         .group = first < l->n ? l->groups[first].group : arena_copy(l->arena, end->group),
         .first_topic = first,
         .n_topics = l->n - first,
-        .lacks_topic = lacks_topic,
         .members = end->facts->members,
         .chooses_partitions = end->facts->chooses_partitions,
         .rebalances = end->facts->rebalances,
@@ -293,22 +303,18 @@ static void add_activity(struct group_lag *l, const struct piece *end, bool lack
 static void sum_group_lags(struct group_lag *l, const struct offsets_copy *c)
 {
     const int64_t wall_ms = io_wall_ms(l->net->node->io);
-    bool lacks_topic = false;
 
     for (const struct piece *p = c->first, *next; p; p = next) {
         struct group_numbers g = {.state = p->state};
         const struct group_numbers *before = l->n ? &l->groups[l->n - 1] : NULL;
 
         for (next = p; next == p || (next && next->continues); next = next->next) {
-            add_piece_lag(next, &g, wall_ms);
+            add_piece_lag(l, next, &g, wall_ms);
             if (l->only.p)
                 list_piece_partitions(l, next);
         }
         if (p->facts)
-            add_activity(l, p, lacks_topic);
-        const bool is_unmeasured = g.partitions == 0 && g.has_unknown_age;
-
-        lacks_topic = !p->facts && (lacks_topic || is_unmeasured);
+            add_activity(l, p);
         if (g.partitions == 0 || !p->ends)
             continue;
         if (before && slice_eq(before->group, p->group))
@@ -339,19 +345,12 @@ static void sum_next_copy(struct msg *msg)
 static void survey_share_groups(struct group_lag *l)
 {
     if (l->only.p)
-        stop_channel(&l->step);
+        finish(&l->step);
     else
-        share_survey_start(&l->shares, call_begin(l->net->loop, &l->step, stop_channel));
+        share_survey_start(&l->shares, call_begin(l->net->loop, &l->step, finish));
 }
 
-static void stop_channel(struct msg *call)
-{
-    struct group_lag *l = container_of(call, struct group_lag, step);
-
-    channel_stop(l->channel, call_begin(l->net->loop, &l->step, on_channel_stopped));
-}
-
-static void on_channel_stopped(struct msg *call)
+static void finish(struct msg *call)
 {
     struct group_lag *l = container_of(call, struct group_lag, step);
 

@@ -9,15 +9,15 @@
  *
  * Loop:   the monitor's loop.
  * Memory: the result is in the arena. Its topic names point into the metadata image.
- * Always: if a broker doesn't respond within GROUP_LAG_MS, only the lag of that broker's partitions is
- *         missing. */
+ * Always: a lag is either exact, or marked as a lower bound. If a partition's leader is silent for
+ *         GROUP_LAG_MS, the partition counts with its last known end offset, and as "unmeasured". */
 #pragma once
 #include "base/containers/vector.h"
+#include "broker/monitor/lag_source.h"
 #include "broker/monitor/share_survey.h"
 #include "broker/peer/end_offsets.h"
 #include "broker/peer/record_ages.h"
 
-enum { GROUP_LAG_MS = 700 };
 /* How many pairs of a group and a topic get their lag measured. Each group itself counts as one more pair.
  * The limit is divided equally among the broker's partitions of __consumer_offsets, and each partition
  * reports its oldest groups first. So new groups can't push the older groups out of the metrics. */
@@ -34,6 +34,7 @@ struct partition_lag {
 
 struct group_lag {
     struct net_loop *net; /* the monitor's loop; the node's serving loops must have started */
+    struct lag_source *source;
     const struct image *image;
     struct arena *arena;
     struct slice only; /* the id of the only group to measure; null to measure all groups */
@@ -47,7 +48,6 @@ struct group_lag {
     VECTOR(struct partition_lag) partitions;
     struct share_survey shares; /* the numbers of share groups; empty if `only` is set */
     /* private */
-    struct channel *channel;
     struct arena scratch; /* memory for everything except the result */
     /* The committed offsets: one copy for each partition of __consumer_offsets that this broker leads. */
     struct offsets_copy *copies;

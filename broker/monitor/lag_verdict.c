@@ -77,14 +77,14 @@ static struct overview survey(const struct group_activity *group, const struct g
     struct overview o = {.sample.at_ms = now_ms,
                          .oldest = {.partition = -1, .offset = -1},
                          .oldest_topic = SLICE(""),
-                         .is_partial = group->n_topics == 0 || group->lacks_topic};
+                         .is_partial = group->n_topics == 0};
 
     for (const struct group_numbers *t = topics; t < topics + group->n_topics; t++) {
         if (t->is_left_over)
             continue;
         o.sample.committed += t->end - (uint64_t)t->lag;
         o.sample.end += t->end;
-        o.sample.partitions += t->partitions;
+        o.sample.partitions += t->partitions - t->unmeasured;
         o.sample.moved_ms = max(o.sample.moved_ms, t->moved_ms);
         o.is_partial |= t->has_unknown_age;
         if (t->oldest.age_ms > o.oldest.age_ms) {
@@ -242,17 +242,44 @@ static void judge_retention(struct arena *a, struct lag_verdict *v, const struct
         v->retention_warning = v->row.retention_used;
 }
 
+/* Returns true if the measurement makes a lagging group look better only because it lacks some partition. The
+ * previous verdict then stays for a while, so that one late response doesn't end a warning. */
+static bool should_keep_verdict(const struct lag_verdict *before, const struct overview *o)
+{
+    if (!before || !o->is_partial)
+        return false;
+    const bool is_recent = o->sample.at_ms - before->samples[0].at_ms <= VERDICT_KEPT_MS;
+
+    return is_recent && before->row.age_ms >= BEHIND_MS && o->sample.age_ms < before->row.age_ms;
+}
+
+static struct lag_verdict kept_verdict(struct arena *a, const struct lag_verdict *before)
+{
+    struct lag_verdict v = *before;
+
+    v.row.group_id = arena_copy(a, v.row.group_id);
+    v.row.topic = arena_copy(a, v.row.topic);
+    v.row.detail = arena_copy(a, v.row.detail);
+    v.row.is_lower_bound = true;
+    v.new_loss = (struct new_loss){0};
+    return v;
+}
+
 struct lag_verdict lag_judge(struct arena *a, const struct group_activity *group,
                              const struct group_numbers *topics, const struct lag_verdict *before,
                              int64_t now_ms)
 {
     const struct overview o = survey(group, topics, now_ms);
+
+    if (should_keep_verdict(before, &o))
+        return kept_verdict(a, before);
     struct lag_verdict v = {.row = {.group_id = arena_copy(a, group->group),
                                     .age_ms = o.sample.age_ms,
                                     .topic = arena_copy(a, o.oldest_topic),
                                     .partition = o.oldest.partition,
                                     .offset = o.oldest.offset,
-                                    .retention_used = o.behind.retention_used},
+                                    .retention_used = o.behind.retention_used,
+                                    .is_lower_bound = o.is_partial},
                             .keeps_rebalancing = group->keeps_rebalancing,
                             .samples[0] = o.sample,
                             .n_samples = 1,

@@ -29,7 +29,8 @@
  * them, perhaps in the middle of a measurement.
  *
  * A topic to which no member subscribes any more doesn't count. If a partition can't be measured, and the
- * group isn't behind in another partition, the group's lag is unknown.
+ * group isn't behind in another partition, the group's lag is unknown. Otherwise the lag is a lower bound. For
+ * VERDICT_KEPT_MS, such a measurement doesn't replace the verdict of a group that was further behind.
  *
  * Memory: from the arena. All times are those of the wall clock, as in commits. */
 #pragma once
@@ -39,7 +40,7 @@
 struct partition_offset;
 struct record_age;
 
-enum { STUCK_MS = 600000, LAG_SAMPLES = 5 };
+enum { STUCK_MS = 600000, VERDICT_KEPT_MS = 60000, LAG_SAMPLES = 5 };
 /* For this long, `weir status` warns of a group without members whose unread records have been deleted. After
  * that time, the group counts as abandoned. */
 enum { LOSS_WARNING_MS = 3600000 };

@@ -14,6 +14,7 @@ enum { LAG_ABANDONED_MS = 24 * 3600 * 1000 };
 struct lag_history {
     struct slice group, topic;
     int32_t partitions;
+    bool is_lower_bound; /* the newest sample is only a lower bound of the lag */
     int n;
     struct topic_sample {
         int64_t lag;
@@ -34,6 +35,7 @@ struct verdicts {
 struct lag_watch {
     struct net_loop *net;
     struct image_slot *slot;
+    struct lag_source *source;
     struct lag_histories histories, share_histories;
     VECTOR(struct NodeStatusResponse_ShareGroup) share_groups; /* in the arena of share_histories */
     struct verdicts verdicts;
@@ -46,9 +48,8 @@ struct lag_watch {
 
 /* ---- the histories ---- */
 
-/* Returns the history that the measurement `g` continues, or NULL. If another number of partitions was
- * measured, perhaps because a leader didn't respond, the sums can't be compared, and the history begins
- * anew. */
+/* Returns the history that the measurement `g` continues, or NULL. If the measurement covers another
+ * number of partitions, the sums can't be compared, and the history begins anew. */
 static const struct lag_history *history_find(const struct lag_histories *all, const struct group_numbers *g)
 {
     for (const struct lag_history *h = all->v; h < all->v + all->n; h++)
@@ -76,6 +77,7 @@ static void histories_advance(struct lag_histories *all, const struct group_numb
         *h = (struct lag_history){.group = arena_copy(&next.arena, g->group),
                                   .topic = arena_copy(&next.arena, g->topic),
                                   .partitions = g->partitions,
+                                  .is_lower_bound = g->unmeasured > 0,
                                   .n = 1,
                                   .samples[0] = {g->lag, g->end}};
         for (; before && h->n <= before->n && h->n < LAG_SAMPLES; h->n++)
@@ -131,6 +133,7 @@ static void share_groups_advance(struct lag_watch *w, const struct share_group_n
             row->stuck_reason = SLICE("");
         }
         row->lag = count_add(row->lag, g->lag);
+        row->is_lower_bound |= g->unmeasured > 0;
         row->falls_behind |= h && falls_behind(h);
     }
     for (int at = 0; at < n->deliveries.n;) {
@@ -295,6 +298,7 @@ void lag_watch_report(const struct lag_watch *w, struct arena *a, struct NodeSta
             g->group = arena_copy(a, h->group);
         }
         g->lag = count_add(g->lag, h->samples[0].lag);
+        g->is_lower_bound |= h->is_lower_bound;
     }
     PROTO_ARRAY_NEW(a, NodeStatusResponse_ShareGroup, out->share_groups, w->share_groups.n);
     for (int i = 0; i < w->share_groups.n; i++) {
@@ -332,16 +336,19 @@ static void measure_lag(struct timer *timer)
 
     w->held = slot_hold(w->slot);
     arena_init(&w->arena, w->net->node->heap, SIZE_MAX);
-    w->measurement = (struct group_lag){
-        .net = w->net, .image = w->held->image, .arena = &w->arena, .done = on_lag_measured};
+    w->measurement = (struct group_lag){.net = w->net,
+                                        .source = w->source,
+                                        .image = w->held->image,
+                                        .arena = &w->arena,
+                                        .done = on_lag_measured};
     group_lag_start(&w->measurement);
 }
 
-struct lag_watch *lag_watch_new(struct net_loop *net, struct image_slot *slot)
+struct lag_watch *lag_watch_new(struct net_loop *net, struct image_slot *slot, struct lag_source *source)
 {
     struct lag_watch *w = heap_alloc(net->node->heap, sizeof(*w));
 
-    *w = (struct lag_watch){.net = net, .slot = slot, .timer.fire = measure_lag};
+    *w = (struct lag_watch){.net = net, .slot = slot, .source = source, .timer.fire = measure_lag};
     list_init(&w->timer.link);
     verdicts_init(&w->verdicts, net->node);
     arena_init(&w->histories.arena, net->node->heap, SIZE_MAX);

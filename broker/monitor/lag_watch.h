@@ -28,7 +28,7 @@ struct lag_watch;
 
 /* Creates the watcher of the groups' lag, without starting to measure. `net` is the monitor's event loop, and
  * `slot` has the newest metadata image. */
-struct lag_watch *lag_watch_new(struct net_loop *net, struct image_slot *slot);
+struct lag_watch *lag_watch_new(struct net_loop *net, struct image_slot *slot, struct lag_source *source);
 /* Starts the measurements. Call it once the node's serving loops run and the node has a metadata image. */
 void lag_watch_start(struct lag_watch *w);
 /* For each of the `n` groups in `groups`, adds to `out` the latest judgment of how far and why the group is

@@ -38,6 +38,7 @@ struct monitor {
     struct collector *collector; /* for /metrics and the status page */
     struct collector *pulse;     /* for /health: asks only the loops that never wait for a disk */
     struct collector *quick;     /* for `weir status`, which must not wait for a loop that hangs */
+    struct lag_source lag_source;
     struct lag_watch *lag_watch;
     int group_reads; /* how many groups are being read for status pages */
     int reports;     /* how many NodeStatus responses are being collected */
@@ -272,6 +273,7 @@ static void report_numbers(struct monitor *m, struct node_report *report, const 
 {
     lag_watch_report(m->lag_watch, &report->arena, &report->out);
     report->group_reads = &m->group_reads;
+    report->lag_source = &m->lag_source;
     node_report_add_numbers(report, &m->net, &c->numbers);
 }
 
@@ -600,10 +602,11 @@ struct monitor *monitor_start(struct node *node, struct loop *control, const cha
     list_init(&m->recount.link);
     m->recount.fire = health_recount;
     port_init(&m->port, &m->net, host, at, security, routes);
-    m->collector = collector_new(&m->net, &m->slot, COLLECT_ALL);
-    m->pulse = collector_new(&m->net, &m->slot, COLLECT_PULSE);
-    m->quick = collector_new(&m->net, &m->slot, COLLECT_QUICKLY);
-    m->lag_watch = lag_watch_new(&m->net, &m->slot);
+    lag_source_init(&m->lag_source, &m->net);
+    m->collector = collector_new(&m->net, &m->slot, &m->lag_source, COLLECT_ALL);
+    m->pulse = collector_new(&m->net, &m->slot, NULL, COLLECT_PULSE);
+    m->quick = collector_new(&m->net, &m->slot, NULL, COLLECT_QUICKLY);
+    m->lag_watch = lag_watch_new(&m->net, &m->slot, &m->lag_source);
     if (at->port)
         loop_call(control, m->loop, &m->open, start_listening, on_listen_result);
     return m;
@@ -648,7 +651,7 @@ static void on_collectors_stopped(struct msg *call)
     collector_drop(m->quick);
     lag_watch_drop(m->lag_watch);
     http_port_drop(&m->port);
-    loop_return(m->stopped);
+    lag_source_stop(&m->lag_source, m->stopped);
 }
 
 static void on_requests_ended(struct msg *call)

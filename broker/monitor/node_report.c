@@ -323,7 +323,11 @@ void node_report_add_numbers(struct node_report *r, struct net_loop *net, const 
         return;
     }
     ++*r->group_reads;
-    r->group = (struct group_details){
-        .net = net, .image = n->image, .id = r->in->group, .arena = &r->arena, .done = on_group_read};
+    r->group = (struct group_details){.net = net,
+                                      .lag_source = r->lag_source,
+                                      .image = n->image,
+                                      .id = r->in->group,
+                                      .arena = &r->arena,
+                                      .done = on_group_read};
     group_details_read(&r->group);
 }

@@ -15,6 +15,7 @@ struct node_report {
     void *arg;
     /* A counter that all reports share: how many reads of a group's details are in progress. */
     int *group_reads;
+    struct lag_source *lag_source;
     const struct numbers *numbers;
     const struct net_loop *net;
     struct group_details group;

@@ -99,6 +99,9 @@ struct group_numbers {
     struct slice topic;
     struct slice state; /* the group's state, such as Stable or Empty */
     int32_t partitions; /* the topic's partitions for which the group has committed offsets */
+    /* How many partitions couldn't be measured, because their leaders haven't responded. Unless this is 0, the
+     * lag is only a lower bound. */
+    int32_t unmeasured;
     int64_t lag;
     /* The sum of the end offsets of the partitions for which the group has committed offsets; it may wrap
      * around. */
@@ -137,15 +140,18 @@ struct group_numbers {
     } behind;
 };
 
+/* Returns false if all that is known about the group's lag is the lower bound 0, which would look healthy. */
+static inline bool is_lag_known(const struct group_numbers *g)
+{
+    return g->lag > 0 || g->unmeasured == 0;
+}
+
 /* A group of any type that this broker coordinates. */
 struct group_activity {
     struct slice group;
     /* The index of the group's first entry in numbers.groups, and the number of its entries, one for each
      * topic. */
     int first_topic, n_topics;
-    /* True if one of the group's topics is missing from numbers.groups, because no leader of its partitions
-     * has responded. */
-    bool lacks_topic;
     /* The number of the group's members. `members`, `chooses_partitions`, `rebalances` and
      * `keeps_rebalancing` are copied from struct walked_group (services/group/group.h), which explains
      * them. */

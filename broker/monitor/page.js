@@ -1,7 +1,7 @@
 // Reads /status.json (broker/monitor/status.h) every two seconds and draws it. The address chooses the page: #topic=NAME, #group=NAME,
 // or else the overview. net/http/pages has the modules that `weir ui` uses too.
 import {arrange, div, el, groupLink, heading, link, message, patch, section, tag, tile, tiles, topicLink} from './shared/dom.js';
-import {capital, compare, duration, inBytes, inThousands, listed, many, rate, size, sum, visible, whole} from './shared/format.js';
+import {capital, compare, duration, inBytes, inThousands, lagText, listed, many, rate, size, sum, visible, whole} from './shared/format.js';
 import {backupSection, balancerSection, brokersSection, extended, graph, health, movesSection, problem, problemsOf, rateTile} from './shared/overview.js';
 import {filteredList, plainTable} from './shared/table.js';
 
@@ -145,7 +145,7 @@ function clientsSection(s) {
 const groupList = (title, noun, moreColumns) => filteredList({title, noun, isHeading: false, columns: [
   ['Name', '', g => groupLink(g.name), g => g.name],
   ['Reads', 'wide quiet name', g => g.topics.slice(0, 3).join(', ') + (g.topics.length > 3 ? ' …' : '')],
-  ['Lag', '', g => whole(g.lag), g => g.lag],
+  ['Lag', '', g => lagText(g), g => g.lag],
   ['', 'wide drawn', g => graph(series.get(`lag ${g.name}`))],
   ...moreColumns,
   ['State', '', g => groupTag(latest, g.name, g.state)],
@@ -206,7 +206,7 @@ function topicPage(s, name) {
       tile(s.kafkaBrokers.length ? "Size on weir's brokers" : 'Size of all replicas', inBytes(t.size ?? 0))),
     partitionsSection(s, t),
     el('div', {className: 'columns'},
-      section('Groups', '', plainTable([['Name', '', g => groupLink(g.name)], ['Lag', '', g => whole(g.lag)],
+      section('Groups', '', plainTable([['Name', '', g => groupLink(g.name)], ['Lag', '', g => lagText(g)],
         ['State', '', g => groupTag(s, g.name, g.state)]], readers, noGroups(s, 'for this topic'))),
       settingsSection(t))];
 }
@@ -234,7 +234,7 @@ function groupPage(s, name) {
   if (!g?.state) return [pageHeading('Group', name), message(whyNoGroup(s))];
   return [pageHeading({share: 'Share group', streams: 'Streams group'}[g.protocol] ?? 'Consumer group', name, groupTag(s, name, g.state),
       el('span', {}, `${g.protocol} protocol, ${g.assignor ? `assignor ${g.assignor}, ` : ''}coordinated by broker ${s.coordinator}`)),
-    el('section', {className: 'tiles three'}, tile('Lag', [whole(g.lag), g.lag === 1 ? 'record' : 'records'], graph(series.get(`lag ${name}`))),
+    el('section', {className: 'tiles three'}, tile('Lag', [lagText(g), g.lag === 1 ? 'record' : 'records'], graph(series.get(`lag ${name}`))),
       tile('Members', whole(g.memberCount)), tile('Partitions', whole(g.partitionCount))),
     isShare && deliveriesSection(s, name),
     section('Members', firstOf(g.members.length, g.memberCount), plainTable([['Client', '', m => m.client], ['Host', 'wide quiet', m => m.host.replace(/^\//, '')],

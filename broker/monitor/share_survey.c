@@ -47,6 +47,12 @@ struct lag_call {
     struct arena arena; /* of the response, which may be large */
 };
 
+bool is_share_lag_unmeasured(
+    const struct DescribeShareGroupOffsetsResponse_DescribeShareGroupOffsetsResponsePartition *p)
+{
+    return p->error_code || (p->start_offset >= 0 && p->lag < 0);
+}
+
 static void add_topic_lag(
     struct share_survey *s, const struct ListGroupsResponse_ListedGroup *group,
     const struct DescribeShareGroupOffsetsResponse_DescribeShareGroupOffsetsResponseTopic *from)
@@ -55,6 +61,7 @@ static void add_topic_lag(
     struct group_numbers g = {0};
 
     each (p, from->partitions) {
+        g.unmeasured += is_share_lag_unmeasured(p);
         if (p->error_code || p->lag < 0)
             continue;
         g.partitions++;
@@ -62,7 +69,7 @@ static void add_topic_lag(
         /* This estimate of the end offset is too low by the acknowledged records beyond the start offset. */
         g.end += (uint64_t)p->start_offset + (uint64_t)p->lag;
     }
-    if (!topic || g.partitions == 0 || s->result.lags.n == SHARE_SURVEY_SERIES_MAX)
+    if (!topic || g.partitions + g.unmeasured == 0 || s->result.lags.n == SHARE_SURVEY_SERIES_MAX)
         return;
     g.group = arena_copy(s->arena, group->group_id);
     g.state = arena_copy(s->arena, group->group_state);

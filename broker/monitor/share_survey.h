@@ -38,3 +38,7 @@ void share_survey_start(struct share_survey *s, struct msg *call);
 struct delivery_numbers share_deliveries_of_group(const struct share_group_numbers *n, int *at);
 /* Builds a DescribeShareGroupOffsets request for all partitions of one share group. */
 const struct DescribeShareGroupOffsetsRequest *share_offsets_request(struct arena *a, struct slice group);
+/* Returns true if the lag of this partition of a response is missing because of a failure. A partition that the
+ * group hasn't begun to read has no lag either, but that is no failure. */
+bool is_share_lag_unmeasured(
+    const struct DescribeShareGroupOffsetsResponse_DescribeShareGroupOffsetsResponsePartition *p);

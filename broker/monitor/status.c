@@ -406,6 +406,7 @@ static void groups_write(struct json *j, const char *key, const struct group_num
     json_open(j, key, '[');
     for (int i = 0, written = 0, next; i < n && written < STATUS_GROUPS_MAX; i = next, written++) {
         int64_t lag = 0;
+        bool is_lower_bound = false;
 
         json_open(j, NULL, '{');
         json_text(j, "name", v[i].group);
@@ -415,9 +416,11 @@ static void groups_write(struct json *j, const char *key, const struct group_num
             if (next - i < STATUS_GROUP_TOPICS_MAX)
                 json_text(j, NULL, v[next].topic);
             lag = count_add(lag, v[next].lag);
+            is_lower_bound |= v[next].unmeasured > 0;
         }
         json_close(j, ']');
         json_int(j, "lag", lag);
+        json_bool(j, "isLowerBound", is_lower_bound);
         json_close(j, '}');
     }
     json_close(j, ']');
@@ -529,6 +532,7 @@ static void topic_groups_write(struct json *j, struct slice topic, const struct 
         json_text(j, "name", v[i].group);
         json_text(j, "state", v[i].state);
         json_int(j, "lag", v[i].lag);
+        json_bool(j, "isLowerBound", v[i].unmeasured > 0);
         json_close(j, '}');
         written++;
     }

@@ -57,7 +57,7 @@ struct NodeStatusResponse *status_of_kafka_node(struct arena *a, int32_t node,
 void status_write_clients(struct json *j, const struct telemetry *t, int64_t now_ms);
 /* Adds to the JSON what this node knows about one topic, for the topic's view on the status page:
  *     "topic":{"size":9, "in":9, "records":1, "out":0, "led":[{"partition":0, "start":0, "end":1, "size":9}],
- *              "groups":[{"name":"g", "state":"Stable", "lag":1}]} */
+ *              "groups":[{"name":"g", "state":"Stable", "lag":1, "isLowerBound":false}]} */
 void status_write_replicas(struct json *j, const struct numbers *n, struct slice topic,
                            int32_t first_partition);
 /* Writes a text that a client has chosen, truncated at STATUS_TEXT_MAX bytes. */

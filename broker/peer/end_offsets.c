@@ -149,6 +149,7 @@ static void send_list_offsets(struct end_offsets *e, struct ends_request *r, str
                                  .as_broker = true,
                                  .in = in,
                                  .timeout_ms = e->timeout_ms,
+                                 .is_patient = e->is_patient,
                                  .arena = &e->arena,
                                  .done = on_end_offsets_response};
     e->calls++;

@@ -27,6 +27,7 @@ struct end_offsets {
     /* The timeout of the ListOffsets requests, or 0 for the channel's default. The caller may set it after
      * end_offsets_init(). */
     int64_t timeout_ms;
+    bool is_patient; /* The caller may set this too: only silence then counts towards the timeout. */
     /* private */
     struct net_loop *net;
     void (*done)(struct end_offsets *e);

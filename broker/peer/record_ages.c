@@ -77,6 +77,7 @@ void record_ages_request(struct record_ages *a, struct loop *home, struct channe
                                      .api_key = API_RecordAges,
                                      .only_to_weir = true,
                                      .as_broker = true,
+                                     .is_patient = true,
                                      .in = &l->in,
                                      .arena = a->arena,
                                      .response_more = (size_t)l->queries.n * RESULT_BYTES,

@@ -23,3 +23,5 @@ response
         RetentionUsed  int16    0+
         # The records that were deleted before the group committed them: the log's start minus the committed offset, in all partitions.
         LostRecords    int64    0+
+        # AgeMs may be too low, because some partition couldn't be measured.
+        IsLowerBound   bool     0+  tag=0

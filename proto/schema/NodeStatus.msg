@@ -3,6 +3,7 @@
 # Status is JSON: see status_write_node() in broker/monitor/status.h. It has the details of the Topic or Group that is named.
 # LimitsReached has the bits of enum node_limit. The directories are given by their paths.
 # A group may have several entries in ShareGroups, which add up. Lag is -1 in those that count deliveries.
+# IsLowerBound says that the Lag beside it may be too low, because some partition couldn't be measured.
 # FollowsKafka is true if the last active controller that the node knew is Apache Kafka.
 # CommittedSetAside names the partitions of which a log directory has committed records that a replica has truncated (log/set_aside.h).
 # UnconfirmedSetAside is true while it has such records that aren't known to be committed.
@@ -30,6 +31,7 @@ response
     LaggingGroups       []LaggingGroup  0+  tag=7
         Group           string          0+  entity=groupId
         Lag             int64           0+
+        IsLowerBound    bool            0+  tag=0
     Dirs                []Dir           0+  tag=8
         Path            string          0+
         Offline         bool            0+
@@ -51,6 +53,7 @@ response
         Exhausted       int64           0+
         StuckRecords    int64           0+
         StuckReason     string          0+
+        IsLowerBound    bool            0+  tag=0
     FollowsKafka        bool            0+  tag=13
     CommittedSetAside   []string        0+  tag=14
     # Only with Brief: what this broker has of partitions that wait for a comparison of logs.

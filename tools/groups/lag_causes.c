@@ -193,8 +193,9 @@ static const char *lag_text(struct arena *a, const struct group *g, const char *
             cause ?: "its lag in time is unknown, because a leader doesn't respond, or runs Kafka");
     if (!cause)
         return arena_printf(a, "%s keeps up: it is %s behind.", text, text_of_duration(a, v->age_ms / 1000));
-    return arena_printf(a, "%s is %s behind%s%s: %s.", text, text_of_duration(a, v->age_ms / 1000),
-                        v->trend.len > 0 ? ", and that is " : "", arena_str(a, v->trend), cause);
+    return arena_printf(a, "%s is %s%s behind%s%s: %s.", text, v->is_lower_bound ? "at least " : "",
+                        text_of_duration(a, v->age_ms / 1000), v->trend.len > 0 ? ", and that is " : "",
+                        arena_str(a, v->trend), cause);
 }
 
 /* Returns the sentences about the group's lag, its lost records, and the records that retention threatens.
@@ -237,6 +238,8 @@ const char *lag_cause_in_short(struct arena *a, const struct group *group)
 
     if (!v || v->cause.len == 0)
         return text;
+    if (v->is_lower_bound && v->age_ms >= 0)
+        text = arena_printf(a, "at least %s", text);
     if (v->trend.len > 0)
         text = arena_printf(a, "%s, %s", text, arena_str(a, v->trend));
     return arena_printf(a, "%s, %s", text, arena_str(a, cause_word(group)));
@@ -254,6 +257,7 @@ void lag_cause_print(struct tool *t, const struct group *group)
 
     row_begin(r, "lagInTime");
     row_optional(r, "ms", v->age_ms >= 0, v->age_ms);
+    row_bool(r, "isLowerBound", v->is_lower_bound);
     row_text(r, "trend", v->trend.len > 0 ? v->trend : SLICE_NULL);
     row_text(r, "cause", cause_word(group));
     row_str(r, "detail", cause);

@@ -85,6 +85,7 @@ static void share_groups_print(struct tool *t, struct view *v)
         row_begin(r, NULL);
         row_text(r, "group", g->id);
         row_optional(r, "lag", g->lag >= 0, g->lag);
+        row_bool(r, "isLowerBound", g->is_lower_bound);
         row_int(r, "redelivered", g->redelivered);
         row_int(r, "rejected", g->rejected);
         row_int(r, "exhausted", g->exhausted);
@@ -96,7 +97,7 @@ static void share_groups_print(struct tool *t, struct view *v)
                 arena_printf(
                     a,
                     "share group %.*s: lag %s; %lld redelivered, %lld rejected, %lld at the delivery limit",
-                    STR(g->id), g->lag < 0 ? "unknown" : arena_printf(a, "%lld", (long long)g->lag),
+                    STR(g->id), g->lag < 0 ? "unknown" : view_lag_text(a, g->lag, g->is_lower_bound),
                     (long long)g->redelivered, (long long)g->rejected, (long long)g->exhausted));
     }
     rows_end(r);

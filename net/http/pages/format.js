@@ -38,3 +38,9 @@ export const time = ms => isDate(ms) ? new Date(Number(ms)).toISOString().slice(
 // Tabs and line feeds stay, and so do the joiners that emoji and some scripts need.
 export const visible = text => text.replace(/(?![\t\n\u200c\u200d])[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu,
   c => `‹U+${c.codePointAt(0).toString(16).toUpperCase().padStart(4, '0')}›`);
+
+// A lag is only a lower bound while some partition can't be measured. The lower bound 0 says nothing.
+export function lagText({lag, isLowerBound}, show = whole) {
+  if (!isLowerBound) return show(lag);
+  return lag > 0 ? `≥ ${show(lag)}` : '–';
+}

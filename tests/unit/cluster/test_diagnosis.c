@@ -237,7 +237,7 @@ static void metadata_damaged(struct world *w)
 }
 static void group_lags(struct world *w)
 {
-    *vector_add(&w->arena, &w->view.lagging) = (struct view_lagging_group){SLICE("billing"), 20000};
+    *vector_add(&w->arena, &w->view.lagging) = (struct view_lagging_group){SLICE("billing"), 20000, false};
 }
 static void group_lost_records(struct world *w)
 {
@@ -246,7 +246,7 @@ static void group_lost_records(struct world *w)
 }
 static void hostile_group_lags(struct world *w)
 {
-    *vector_add(&w->arena, &w->view.lagging) = (struct view_lagging_group){SLICE("x; rm -r ~"), 20000};
+    *vector_add(&w->arena, &w->view.lagging) = (struct view_lagging_group){SLICE("x; rm -r ~"), 20000, false};
 }
 static void purges_wait(struct world *w)
 {

@@ -5,7 +5,7 @@ import {behind, groupStateTag, totalLag} from './groups.js';
 import {keepRefreshing} from './live.js';
 import {openResetDialog} from './reset.js';
 import {button, div, fill, heading, link, patch, section, span, tiles, topicLink} from './shared/dom.js';
-import {whole} from './shared/format.js';
+import {lagText, whole} from './shared/format.js';
 import {LiveTable} from './shared/table.js';
 
 const recordsLink = ({topic, partition, currentOffset: offset}) => link({topic, from: 'offset', offset, partition}, whole(offset));
@@ -38,7 +38,7 @@ export async function groupView(parameters, signal) {
     if (JSON.stringify(described) === JSON.stringify(group)) return;
     group = described;
     fill(state, groupStateTag(group.state));
-    fill(figures, tiles([['Lag', whole(totalLag(group.partitions))], ['Behind', behind(group)],
+    fill(figures, tiles([['Lag', lagText(totalLag(group.partitions))], ['Behind', behind(group)],
       ['Members', whole(group.members.length)], ['Coordinator', `Broker ${group.coordinator}`]]));
     patch(cause, (group.lagInTime?.cause || group.lagInTime?.lostRecords || group.lagInTime?.ms === null) && warning(group.lagInTime.summary));
     partitions.show(group.partitions, 'The group has committed no offsets.');

@@ -3,17 +3,17 @@ import {call} from './api.js';
 import {failure, pending} from './controls.js';
 import {livePart} from './live.js';
 import {div, groupLink, link, patch, section, span, tag} from './shared/dom.js';
-import {capital, compare, duration, many, sum, whole} from './shared/format.js';
+import {capital, compare, duration, lagText, many, sum, whole} from './shared/format.js';
 import {filteredList, plainTable, table} from './shared/table.js';
 
 const MEASURED_EVERY_MS = 15000; // a coordinator measures the lag in time so often
 
 export const topicsOf = group => [...new Set(group.partitions.map(p => p.topic))].sort(compare);
 
-// Returns the lag of the partitions with a committed offset. It is NaN if there are none, or if the end of one is unknown.
+// Returns {lag, isLowerBound} of the partitions with a committed offset. The lag is NaN if there are none.
 export function totalLag(partitions) {
-  const lags = partitions.filter(p => p.currentOffset !== null).map(p => p.lag ?? NaN);
-  return lags.length ? sum(lags) : NaN;
+  const lags = partitions.filter(p => p.currentOffset !== null).map(p => p.lag);
+  return {lag: lags.length ? sum(lags.map(lag => lag ?? 0)) : NaN, isLowerBound: lags.includes(null)};
 }
 
 export const groupStateTag = state => state &&
@@ -34,7 +34,8 @@ const causeOf = ({lagInTime: lag}) => lag?.cause ? CAUSES[lag.cause] ?? lag.caus
 const causeTag = group => causeOf(group) && tag(group.lagInTime.cause === 'no-members' ? 'plain' : 'warn', causeOf(group));
 
 // Returns [time, trend], as a tile takes them.
-export const behind = group => lagMs(group) < 0 ? ['–'] : [duration(lagMs(group)), causeOf(group) && group.lagInTime.trend];
+export const behind = group => lagMs(group) < 0 ? ['–']
+  : [lagText({lag: lagMs(group), isLowerBound: group.lagInTime.isLowerBound}, duration), causeOf(group) && group.lagInTime.trend];
 
 const behindCell = group => {
   const [words, trend] = behind(group);
@@ -53,7 +54,7 @@ function liveGroups(content, show, signal) {
   return livePart(content, async () => {
     const [groups, error] = await call('consumer-groups', {}, signal).then(all => [all], error => [error.partial, error]);
     if (error && !groups.length) throw error;
-    show(groups.map(group => ({...group, lag: totalLag(group.partitions), topics: topicsOf(group).join(', ')})).sort(worstFirst));
+    show(groups.map(group => ({...group, ...totalLag(group.partitions), topics: topicsOf(group).join(', ')})).sort(worstFirst));
     return error && failure(error);
   }, signal, MEASURED_EVERY_MS);
 }
@@ -75,7 +76,7 @@ function consumerGroups(signal) {
     ['Name', '', g => groupLink(g.group), g => g.group],
     ['Topics', 'wide name left', g => g.topics],
     ['Members', 'wide', g => whole(g.members.length), g => g.members.length],
-    ['Lag', 'wide', g => whole(g.lag), g => g.lag || 0],
+    ['Lag', 'wide', g => lagText(g), g => g.lag || 0],
     BEHIND_COLUMN,
     CAUSE_COLUMN,
     ['State', 'wide', g => groupStateTag(g.state), g => g.state],

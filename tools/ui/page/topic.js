@@ -7,7 +7,7 @@ import {recordsTab} from './records.js';
 import {settingsTab} from './settings.js';
 import {TRAFFIC_COLUMNS, hasLeader, replicaCount, stateTag, withSizesAndTraffic} from './topics.js';
 import {groupLink, heading, link, span} from './shared/dom.js';
-import {many, size, whole} from './shared/format.js';
+import {lagText, many, size, whole} from './shared/format.js';
 import {LiveTable, table} from './shared/table.js';
 
 async function partitionsTab(topic, parameters, signal) {
@@ -33,7 +33,7 @@ async function groupsTab(topic, parameters, signal) {
   const partitionsOf = group => group.partitions.filter(p => p.topic === topic.name);
   return withGroups(signal, groups => table([
     ['Group', '', g => groupLink(g.group)],
-    ['Lag in this topic', 'wide', g => whole(totalLag(partitionsOf(g)))],
+    ['Lag in this topic', 'wide', g => lagText(totalLag(partitionsOf(g)))],
     BEHIND_COLUMN,
     CAUSE_COLUMN,
     ['State', 'wide', g => groupStateTag(g.state)],

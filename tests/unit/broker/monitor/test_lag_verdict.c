@@ -160,6 +160,25 @@ TEST(lag_verdict, a_partition_that_is_passed_over_is_stuck)
     world_drop(&w);
 }
 
+/* A leader that responds late doesn't end a verdict. After a minute without a response, the lag is unknown. */
+TEST(lag_verdict, a_late_leader_ends_no_verdict)
+{
+    struct world w;
+
+    world_init(&w, 1, 1);
+    pass(&w, STUCK_MS);
+    CHECK_STR(judge(&w), LAG_STUCK_PARTITION);
+    CHECK(!w.verdict.row.is_lower_bound);
+    w.ages[0].age_ms = -1;
+    for (int64_t ms = SAMPLE; ms < 2 * MINUTE; ms += SAMPLE) {
+        pass(&w, SAMPLE);
+        CHECK_STR(judge(&w), ms <= MINUTE ? LAG_STUCK_PARTITION : "");
+        CHECK_EQ(w.verdict.row.age_ms, ms <= MINUTE ? MINUTE + STUCK_MS : -1);
+        CHECK(w.verdict.row.is_lower_bound);
+    }
+    world_drop(&w);
+}
+
 /* A slow consumer gets its usual time for the first commit after it has started, and after it has finished a partition. */
 TEST(lag_verdict, a_first_commit_may_take_a_while)
 {
@@ -248,20 +267,18 @@ TEST_EACH(lag_verdict, follows_the_trend, TRENDS)
 
 static const struct {
     struct group_numbers other;
-    bool lacks_topic;
     int64_t age_ms;
 } OTHER_TOPICS[] = {
-    {{.has_unknown_age = true}, false, -1},
-    {{.lag = 0}, true, -1},
-    {{.has_unknown_age = true, .oldest.age_ms = MINUTE}, false, MINUTE},
-    {{.is_left_over = true, .oldest.age_ms = MINUTE, .behind.retention_used = 900}, false, 2000},
+    {{.has_unknown_age = true}, -1},
+    {{.has_unknown_age = true, .oldest.age_ms = MINUTE}, MINUTE},
+    {{.is_left_over = true, .oldest.age_ms = MINUTE, .behind.retention_used = 900}, 2000},
 };
 
 /* A group isn't said to keep up while a partition can't be measured, nor to lag in a topic that it no longer reads. */
 TEST_EACH(lag_verdict, another_topic_counts_as_far_as_it_is_known, OTHER_TOPICS)
 {
     const struct group_numbers topics[] = {{.oldest.age_ms = 2000}, row->other};
-    const struct group_activity group = {.members = 1, .n_topics = 2, .lacks_topic = row->lacks_topic};
+    const struct group_activity group = {.members = 1, .n_topics = 2};
     struct heap *heap = heap_new(false);
     struct arena a;
 

@@ -296,7 +296,8 @@ static void add_activity(struct group_lag *l, const struct piece *end)
         .members = end->facts->members,
         .chooses_partitions = end->facts->chooses_partitions,
         .rebalances = end->facts->rebalances,
-        .keeps_rebalancing = end->facts->keeps_rebalancing};
+        .keeps_rebalancing = end->facts->keeps_rebalancing,
+        .restarting_ms = end->facts->restarting_ms};
 }
 
 /* Adds a row to l->groups for each group and topic of the copy. */

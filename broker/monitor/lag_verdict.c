@@ -69,6 +69,8 @@ struct overview {
     struct partitions_behind behind;
     struct lost_records lost;
     bool is_partial; /* some partition couldn't be measured */
+    bool keeps_restarting;
+    bool is_empty; /* the group has no members, and doesn't keep restarting */
 };
 
 static struct overview survey(const struct group_activity *group, const struct group_numbers *topics,
@@ -98,6 +100,8 @@ static struct overview survey(const struct group_activity *group, const struct g
     }
     /* If the measured partitions are fine, a partition that wasn't measured may still be behind. */
     o.sample.age_ms = o.is_partial && o.oldest.age_ms < BEHIND_MS ? -1 : o.oldest.age_ms;
+    o.keeps_restarting = group->restarting_ms > 0 && group->restarting_ms <= o.oldest.unmoved_ms;
+    o.is_empty = group->members == 0 && !o.keeps_restarting;
     return o;
 }
 
@@ -166,31 +170,36 @@ static bool is_oldest_skipped(const struct overview *o)
            2 * o->behind.n_overdue < o->behind.n;
 }
 
+static const char *stuck_text(struct arena *a, const struct overview *o, int partitions)
+{
+    return arena_printf(a, "%sits offset has stayed the same for %s in %s",
+                        o->keeps_restarting ? "its consumers keep restarting, and " : "",
+                        text_of_duration(a, o->oldest.unmoved_ms / 1000),
+                        partitions > 1 ? arena_printf(a, "%d partitions", partitions) : "one partition");
+}
+
 /* Sets the verdict's cause, in the order that lag_verdict.h lists. Returns false if the group isn't working
  * on a backlog, so that it has no speed to measure. */
 static bool find_cause(struct arena *a, struct lag_verdict *v, const struct group_activity *group,
                        const struct overview *o)
 {
     const bool all_are_overdue = v->due_ms <= o->sample.at_ms;
-    const int64_t unmoved_s = o->oldest.unmoved_ms / 1000;
+    const bool is_stuck = o->sample.age_ms >= BEHIND_MS && (all_are_overdue || is_oldest_skipped(o));
+    const bool is_crash_loop = is_stuck && o->keeps_restarting; /* which also explains the rebalances */
 
-    if (group->keeps_rebalancing)
+    if (group->keeps_rebalancing && !is_crash_loop)
         set_cause(v, LAG_REBALANCES,
                   arena_printf(a, "it keeps rebalancing, because %s", group->keeps_rebalancing));
     else if (o->sample.age_ms < BEHIND_MS)
         set_cause(v, "", "");
-    else if (group->members == 0 && (all_are_overdue || !group->chooses_partitions))
+    else if (o->is_empty && (all_are_overdue || !group->chooses_partitions))
         set_cause(v, LAG_NO_MEMBERS, "it has no members");
     else if (o->oldest.is_unstable && o->oldest.unmoved_ms >= BEHIND_MS)
         set_cause(
             v, LAG_OPEN_TRANSACTION,
             "a producer's transaction is still open, and consumers with read_committed wait for its end");
-    else if (all_are_overdue || is_oldest_skipped(o))
-        set_cause(
-            v, LAG_STUCK_PARTITION,
-            arena_printf(a, "its offset has stayed the same for %s in %s", text_of_duration(a, unmoved_s),
-                         o->behind.n > 1 && all_are_overdue ? arena_printf(a, "%d partitions", o->behind.n)
-                                                            : "one partition"));
+    else if (is_stuck)
+        set_cause(v, LAG_STUCK_PARTITION, stuck_text(a, o, all_are_overdue ? o->behind.n : 1));
     else if (v->speed.has_moved_twice)
         set_cause(v, LAG_TOO_SLOW, speed_text(a, &v->speed));
     else
@@ -232,7 +241,7 @@ static void judge_retention(struct arena *a, struct lag_verdict *v, const struct
         v->has_told_loss = true;
     }
     /* A group that nobody uses any more mustn't cause a warning for ever. */
-    if (v->has_told_loss && group->members == 0 && o->sample.at_ms - v->lost_since_ms >= LOSS_WARNING_MS)
+    if (v->has_told_loss && o->is_empty && o->sample.at_ms - v->lost_since_ms >= LOSS_WARNING_MS)
         return;
     if (v->has_told_loss)
         v->retention_warning = RETENTION_EXCEEDED;
@@ -279,7 +288,8 @@ struct lag_verdict lag_judge(struct arena *a, const struct group_activity *group
                                     .partition = o.oldest.partition,
                                     .offset = o.oldest.offset,
                                     .retention_used = o.behind.retention_used,
-                                    .is_lower_bound = o.is_partial},
+                                    .is_lower_bound = o.is_partial,
+                                    .keeps_restarting = o.keeps_restarting},
                             .keeps_rebalancing = group->keeps_rebalancing,
                             .samples[0] = o.sample,
                             .n_samples = 1,
@@ -294,16 +304,17 @@ struct lag_verdict lag_judge(struct arena *a, const struct group_activity *group
         v.speed = before->speed;
     }
     /* A consumer that has just finished one partition gets that partition's time for its first commit in the
-     * next one. */
-    if (before && o.behind.n > 0 &&
-        (o.behind.n < before->n_behind || o.sample.moved_ms == before->samples[0].moved_ms))
+     * next one. Consumers that keep restarting have had their time. */
+    const bool may_need_time = before && o.behind.n > 0 && !o.keeps_restarting;
+
+    if (may_need_time && (o.behind.n < before->n_behind || o.sample.moved_ms == before->samples[0].moved_ms))
         v.due_ms = max(v.due_ms, before->due_ms);
     v.row.trend = SLICE(trend(&v));
     speed_advance(&v.speed, &o.sample, group->members);
     if (!find_cause(a, &v, group, &o))
         v.speed = (struct lag_speed){0};
     /* A consumer that joins the empty group needs time for its first commit. */
-    if (group->members == 0 && !group->chooses_partitions)
+    if (o.is_empty && !group->chooses_partitions)
         v.due_ms = now_ms + overdue_after_ms(o.behind.pace_ms);
     judge_retention(a, &v, group, &o, before);
     return v;

@@ -10,9 +10,14 @@
  * offset hasn't changed for three times the pace. That time is at least BEHIND_MS and at most STUCK_MS. If
  * the pace is unknown, the time is STUCK_MS.
  *
+ * A consumer that crashes at one record is gone most of the time, so the number of members at one moment says
+ * little. A group "keeps restarting" if its consumers have ended three times while the offset of its oldest
+ * record stayed the same (services/group/rebalances.h). Such a group counts as having members.
+ *
  * The verdict's cause is the first of these that applies:
  *
- *     rebalances        the group keeps rebalancing (services/group/rebalances.h). This is reported even if the group isn't behind yet
+ *     rebalances        the group keeps rebalancing (services/group/rebalances.h). This is reported even if the group isn't behind yet,
+ *                       but not if the group keeps restarting and is stuck
  *     no-members        the group has no members. Consumers that assign partitions to themselves are never members, so their group
  *                       gets this cause only if it is also stuck
  *     open-transaction  the committed offset has stayed for BEHIND_MS at the first record of an open transaction

@@ -152,13 +152,14 @@ struct group_activity {
     /* The index of the group's first entry in numbers.groups, and the number of its entries, one for each
      * topic. */
     int first_topic, n_topics;
-    /* The number of the group's members. `members`, `chooses_partitions`, `rebalances` and
-     * `keeps_rebalancing` are copied from struct walked_group (services/group/group.h), which explains
+    /* The number of the group's members. This field and the following ones
+     * are copied from struct walked_group (services/group/group.h), which explains
      * them. */
     int32_t members;
     bool chooses_partitions;
     uint64_t rebalances;
     const char *keeps_rebalancing;
+    int64_t restarting_ms;
 };
 
 /* What has happened to the records of a topic in a share group, in the partitions that this broker leads. */

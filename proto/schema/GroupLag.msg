@@ -25,3 +25,5 @@ response
         LostRecords    int64    0+
         # AgeMs may be too low, because some partition couldn't be measured.
         IsLowerBound   bool     0+  tag=0
+        # The group's consumers have ended several times without getting past Offset.
+        KeepsRestarting  bool   0+  tag=1

@@ -79,6 +79,8 @@ def troubled(tmp_path_factory):
     for topic, records in ("scans", 1000), ("short", 500), ("payments", 0):
         clients.create_topic(cluster, topic, 1)
         troubles.fill(cluster, topic, 1, records)
+    clients.create_topic(cluster, "parcels", 1)
+    troubles.fill(cluster, "parcels", 1, 4, age_ms=0)
     clients.create_topic(cluster, "skewed", 2)
     troubles.fill(cluster, "skewed", 1, 2000, age_ms=troubles.MINUTE_MS)  # the first view of the page has only the five groups that lag most
     clients.consumer(cluster, {"group.id": "ret"}).commit(offsets=[TopicPartition("short", 0, 0)], asynchronous=False)
@@ -86,6 +88,7 @@ def troubled(tmp_path_factory):
     with troubles.open_transaction(cluster, "payments"), troubles.four_troubles(cluster), troubles.running(
             troubles.member(cluster, "ledger", "payments", lambda *_: True, {"isolation.level": "read_committed"}),
             troubles.batch_member(cluster, "ocr", "scans", records=100, seconds=50),
+            troubles.crashing_member(cluster, "shipping", "parcels", 2),
             troubles.late_member(cluster, "mailer", "sales"),
             troubles.slow_member(cluster, "tenants", "skewed"), troubles.slow_member(cluster, "tenants", "skewed"),
             troubles.member(cluster, "healthy", "clicks", lambda *_: True),
@@ -134,6 +137,10 @@ class TestTroubles:
 
     def test_a_stuck_partition_is_named_with_its_member(self, troubled):
         assert "orders-1 at offset 7, which client billing-worker" in wait_for_cause(troubled, "billing", "stuck-partition")["detail"]
+
+    def test_a_consumer_that_keeps_crashing_is_stuck_at_its_record(self, troubled):
+        detail = wait_for_cause(troubled, "shipping", "stuck-partition")["detail"]
+        assert "its consumers keep restarting" in detail and "parcels-0 at offset 2" in detail and "probably crash" in detail
 
     def test_an_open_transaction_is_named_with_its_command(self, troubled):
         detail = wait_for_cause(troubled, "ledger", "open-transaction")["detail"]

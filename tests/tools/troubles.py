@@ -80,6 +80,21 @@ def stuck_member(brokers, group, topic, partition, offset):
     return member(brokers, group, topic, on_record)
 
 
+def crashing_member(brokers, group, topic, offset):
+    """It ends at this record, and is started again after 5 s."""
+    def work(stop):
+        while not stop.is_set():
+            crashed = threading.Event()
+
+            def on_record(consumer, record, _, crashed=crashed):
+                if record.offset() == offset or stop.is_set():
+                    crashed.set()
+                return not crashed.is_set()
+            member(brokers, group, topic, on_record)(crashed)
+            stop.wait(5)
+    return work
+
+
 @contextmanager
 def open_transaction(brokers, topic):
     """Commits one record of five minutes ago, and leaves the transaction of a second one open."""

@@ -137,6 +137,8 @@ static const char *advice_text(struct arena *a, const struct group *g)
 {
     const struct GroupLagResponse_Group *v = g->verdict;
 
+    if (has_cause(g, LAG_STUCK_PARTITION) && v->keeps_restarting)
+        return "; they probably crash at that record or soon after it, so look into their logs";
     if (has_cause(g, LAG_STUCK_PARTITION))
         return "; `weir top clients --sort errors` shows whether that client gets errors";
     if (!has_cause(g, LAG_OPEN_TRANSACTION))

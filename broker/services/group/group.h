@@ -218,6 +218,9 @@ struct walked_group {
     bool chooses_partitions;
     uint64_t rebalances;           /* the number of rebalances since this coordinator loaded the group */
     const char *keeps_rebalancing; /* why the group keeps rebalancing; NULL if it doesn't */
+    /* The group's consumers have ended three times within this time up to now, and were started again in
+     * between. 0 if they don't keep restarting. */
+    int64_t restarting_ms;
 };
 struct walked_offsets {
     struct partition_offset *v; /* the caller sets `v` and `capacity` */

@@ -394,7 +394,8 @@ bool groups_walk_offsets(const struct groups *gs, struct offsets_walk *walk, int
             (struct walked_group){.members = (int32_t)group_member_count(g),
                                   .chooses_partitions = !g->type->protocol_type(g).len,
                                   .rebalances = g->rebalances.count,
-                                  .keeps_rebalancing = rebalances_keep_coming(&g->rebalances, now_ms)};
+                                  .keeps_rebalancing = rebalances_keep_coming(&g->rebalances, now_ms),
+                                  .restarting_ms = rebalances_restarting_ms(&g->rebalances, now_ms)};
         find_left_over_topics(gs, g, out);
         return true;
     }

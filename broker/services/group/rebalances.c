@@ -8,7 +8,10 @@ enum {
     RECENT_MINUTES = 30, /* older rebalances don't count */
     QUIET_MINUTES = 15,  /* a group without a rebalance for this long has settled */
     BUSY_MINUTES = 15,   /* a group that rebalances in this many recent minutes keeps rebalancing */
-    TOLD_MAX = 200,      /* the bytes that are kept of a client's reason */
+    /* Consumers restart no more if no run has ended for this long. Kubernetes waits up to 5 minutes before it
+     * restarts a container that has crashed. */
+    RESTART_MINUTES = 10,
+    TOLD_MAX = 200, /* the bytes that are kept of a client's reason */
 };
 
 #define JAVA_POLL_TIMEOUT "consumer poll timeout has expired" /* the Reason in its LeaveGroup */
@@ -126,6 +129,30 @@ static void count_trouble(struct rebalance_history *h, const struct rebalance_re
         h->n_troubles++;
 }
 
+/* Notes the end of a run of the group's consumers, if a rebalance with this cause ends one. */
+static void count_run(struct rebalance_history *h, enum rebalance_cause cause, int64_t now_ms)
+{
+    const bool is_member_gone =
+        cause == REBALANCE_LEFT || cause == REBALANCE_REPLACED || cause == REBALANCE_SILENT;
+    const bool has_run_begun = h->n_runs == 0 || h->joined_ms >= h->run_ends_ms[0];
+
+    if (!is_member_gone && is_troubled(cause))
+        h->n_runs = 0;
+    if (!is_member_gone || !has_run_begun)
+        return;
+    memmove(h->run_ends_ms + 1, h->run_ends_ms, (RUNS_KEPT - 1) * sizeof(*h->run_ends_ms));
+    h->run_ends_ms[0] = now_ms;
+    if (h->n_runs < RUNS_KEPT)
+        h->n_runs++;
+}
+
+int64_t rebalances_restarting_ms(const struct rebalance_history *h, int64_t now_ms)
+{
+    if (h->n_runs < RUNS_KEPT || now_ms - h->run_ends_ms[0] > RESTART_MINUTES * MINUTE_MS)
+        return 0;
+    return now_ms - h->run_ends_ms[RUNS_KEPT - 1];
+}
+
 /* Bit i of the result is set if a rebalance began i minutes ago. */
 static uint32_t recent_minutes(const struct rebalance_history *h, int64_t now_ms)
 {
@@ -197,6 +224,7 @@ static void add_event(struct step *s, struct group *g, const char *what)
     if (reason->client_host.len > 0)
         event_add_name(e, member_text(a, reason));
     count_trouble(&g->rebalances, reason, s->now.ms);
+    count_run(&g->rebalances, reason->cause, s->now.ms);
     s->gs->unfinished.reason = (struct rebalance_reason){0};
 }
 

@@ -18,6 +18,11 @@
  *    together count once.
  * 2. Rebalances in 15 different minutes. A rolling restart of the consumers is usually over sooner.
  *
+ * A "run" of a group's consumers ends when a member leaves or falls silent, and a member has joined since the
+ * previous run ended. So ten members that crash together end one run. A member that polls too late is still
+ * running, and the earlier runs are then forgotten. The ends of the last runs let the monitor find a consumer
+ * that crashes again and again at one record (monitor/lag_verdict.h).
+ *
  * Memory: a group's history of rebalances isn't stored. A new coordinator begins with an empty history. */
 #pragma once
 #include "base/mem.h"
@@ -48,7 +53,7 @@ struct rebalance_reason {
     int32_t timeout_ms;                  /* the timeout that the member has missed */
 };
 
-enum { TROUBLES_KEPT = 3, LEAVERS_KEPT = 4 };
+enum { TROUBLES_KEPT = 3, LEAVERS_KEPT = 4, RUNS_KEPT = 3 };
 
 /* The recent rebalances of one group, to detect that the group keeps rebalancing. The struct starts
  * zeroed. */
@@ -57,12 +62,13 @@ struct rebalance_history {
     int64_t last_ms;
     int64_t joined_ms; /* when the last member joined; 0 if none has */
     uint32_t minutes;  /* bit i is set if a rebalance began i minutes before the minute of last_ms */
-    uint8_t n_troubles;
+    uint8_t n_troubles, n_runs;
     /* An enum rebalance_cause. If a missed timeout has caused a recent rebalance, this is the cause of the
      * last such rebalance. Otherwise this is the cause of the last rebalance. */
     uint8_t cause;
     /* The times of the last rebalances due to a missed timeout, the newest first. */
     int64_t troubles_ms[TROUBLES_KEPT];
+    int64_t run_ends_ms[RUNS_KEPT]; /* the newest first */
     struct leaver {
         /* A hash of the connection on which a member has left; 0 if the entry is unused. */
         uint32_t connection;
@@ -93,3 +99,6 @@ void rebalance_tell(struct step *s, struct group *g);
 /* If the group keeps rebalancing, returns the reason, such as "a member sent no heartbeat within
  * session.timeout.ms". Otherwise returns NULL. */
 const char *rebalances_keep_coming(const struct rebalance_history *h, int64_t now_ms);
+/* Returns the time within which the last RUNS_KEPT runs of the group's consumers have ended, up to now. Returns 0
+ * if there were fewer runs, or if the consumers have stopped restarting. */
+int64_t rebalances_restarting_ms(const struct rebalance_history *h, int64_t now_ms);

@@ -88,6 +88,16 @@ static const struct {
     {{.members = 0}, MINUTE, SECOND, SECOND, false, LAG_NO_MEMBERS},
     {{.members = 0, .chooses_partitions = true}, MINUTE, SECOND, SECOND, false, LAG_UNDECIDED},
     {{.members = 0, .chooses_partitions = true}, MINUTE, MINUTE, SECOND, false, LAG_NO_MEMBERS},
+    {{.restarting_ms = MINUTE}, MINUTE, MINUTE, SECOND, false, LAG_STUCK_PARTITION},
+    {{.restarting_ms = MINUTE, .keeps_rebalancing = "why"}, HOUR, HOUR, SECOND, false, LAG_STUCK_PARTITION},
+    {{.restarting_ms = MINUTE}, HOUR, 4 * MINUTE, 100 * SECOND, false, LAG_UNDECIDED},
+    {{.restarting_ms = 2 * MINUTE},
+     HOUR,
+     MINUTE,
+     SECOND,
+     false,
+     LAG_NO_MEMBERS}, /* a run has made progress */
+    {{.members = 1, .keeps_rebalancing = "why"}, HOUR, HOUR, SECOND, false, LAG_REBALANCES},
     {{.members = 2}, MINUTE, MINUTE, SECOND, true, LAG_OPEN_TRANSACTION},
     {{.members = 2}, MINUTE, MINUTE, 0, true, LAG_OPEN_TRANSACTION},
     {{.members = 2}, MINUTE, MINUTE, SECOND, false, LAG_STUCK_PARTITION},
@@ -157,6 +167,29 @@ TEST(lag_verdict, a_partition_that_is_passed_over_is_stuck)
     }
     CHECK_EQ(w.verdict.row.partition, 1);
     CHECK(strstr(arena_str(&w.arena, w.verdict.row.detail), "in one partition"));
+    world_drop(&w);
+}
+
+/* A group whose consumer crashes at one record is stuck at that record, whether or not the consumer runs at the moment. */
+TEST(lag_verdict, a_crash_loop_is_stuck_at_its_record)
+{
+    struct world w;
+
+    world_init(&w, 1, 0);
+    w.committed[0] = (struct partition_offset){.offset = 2, .moved_ms = w.now_ms, .pace_ms = 1};
+    w.ages[0].age_ms = 1;
+    CHECK_STR(judge(&w), "");
+    pass(&w, SAMPLE);
+    w.group.restarting_ms = SAMPLE;
+    for (int i = 0; i < 100; i++) {
+        pass(&w, SAMPLE);
+        w.group.members = i % 3 == 1;
+        CHECK_STR(judge(&w), LAG_STUCK_PARTITION);
+        CHECK_EQ(w.verdict.row.offset, 2);
+        CHECK(strstr(arena_str(&w.arena, w.verdict.row.detail), "its consumers keep restarting"));
+    }
+    w.group = (struct group_activity){.n_topics = 1};
+    CHECK_STR(judge(&w), LAG_NO_MEMBERS);
     world_drop(&w);
 }
 

@@ -3,7 +3,7 @@
 
 enum { MINUTE = 60000 };
 
-static const char *keeps_rebalancing(const struct group_world *w)
+static struct walked_group facts(const struct group_world *w)
 {
     struct partition_offset buffer[1];
     struct walked_offsets got = {.v = buffer, .capacity = 1};
@@ -11,7 +11,12 @@ static const char *keeps_rebalancing(const struct group_world *w)
 
     while (!got.ends_group)
         CHECK(groups_walk_offsets(w->groups, &walk, w->now.ms, &got));
-    return got.facts.keeps_rebalancing;
+    return got.facts;
+}
+
+static const char *keeps_rebalancing(const struct group_world *w)
+{
+    return facts(w).keeps_rebalancing;
 }
 
 static void leave(struct group_world *w, const char *member, const char *reason)
@@ -98,6 +103,44 @@ TEST(rebalances, only_endless_restarts_are_a_trouble)
         group_world_run(&w, MINUTE);
     }
     CHECK(keeps_rebalancing(&w));
+    group_world_drop(&w);
+}
+
+/* Consumers keep restarting from their third end on, whether they leave or are killed, and until ten minutes after their last end.
+ * Members that end together count once. */
+TEST(rebalances, restarts_are_counted)
+{
+    struct group_request *joined[5];
+    struct group_world w;
+
+    group_world_init(&w);
+    join_and_leave(&w, "the consumer is being closed");
+    for (int run = 2; run <= 3; run++) {
+        group_world_run(&w, MINUTE);
+        CHECK_EQ(facts(&w).restarting_ms, 0);
+        group_world_stable(&w, "g", joined, 5);
+        group_world_run(&w, MINUTE);
+    }
+    CHECK(facts(&w).restarting_ms >= 4 * MINUTE);
+    group_world_run(&w, 8 * MINUTE);
+    CHECK(facts(&w).restarting_ms >= 12 * MINUTE);
+    group_world_run(&w, 2 * MINUTE);
+    CHECK_EQ(facts(&w).restarting_ms, 0);
+    group_world_drop(&w);
+}
+
+/* A member that leaves because it has polled too late, and comes back on its connection, doesn't restart. */
+TEST(rebalances, late_polls_are_no_restarts)
+{
+    struct group_world w;
+
+    group_world_init(&w);
+    w.connected_ns = 1;
+    for (int i = 0; i < 5; i++) {
+        join_and_leave(&w, NULL);
+        group_world_run(&w, MINUTE);
+        CHECK_EQ(facts(&w).restarting_ms, 0);
+    }
     group_world_drop(&w);
 }
 

@@ -225,6 +225,22 @@ class TestTroubles:
         assert page.errors() == []
 
 
+def test_refused_records_do_not_count_as_written(node):
+    """A compacted topic refuses records without a key. Both topics get the same bytes."""
+    clients.create_topic(node, "refuses", config={"cleanup.policy": "compact"})
+    clients.create_topic(node, "accepts")
+    producer = clients.producer(node, {"enable.idempotence": False})
+
+    def topics():
+        for topic in "refuses", "accepts":
+            producer.produce(topic, bytes(10000))
+        producer.flush(60)
+        found = {row["topic"]: row for row in node.json("top topics")["topics"]}
+        return len(found) == 2 and found
+    found = until("both topics have load", topics)
+    assert found["refuses"]["bytesInPerSecond"] == 0 < found["refuses"]["errorsPerSecond"] and found["accepts"]["bytesInPerSecond"] > 0
+
+
 def test_a_failover_is_one_line_and_the_dead_node_is_named(cluster):
     """Both commands go on without a node that is down, and say so. Its own history is there again when it is back."""
     clients.create_topic(cluster, "orders", 30, 3)

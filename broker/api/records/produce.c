@@ -208,7 +208,6 @@ static void batch_add(struct request *r, struct produce *s, struct produce_part 
         p->transaction = transaction_new(r, p, &head, topic->name);
     if (rules->checks_schema[RECORD_KEY] || rules->checks_schema[RECORD_VALUE])
         produce_batch_require_schemas(&s->batches, &p->batch, topic, rules->checks_schema);
-    load_add_written(r, &p->item.id, records.len);
     produce_batches_add(&s->batches, &p->batch);
 }
 
@@ -594,14 +593,16 @@ static void respond_to_produce(struct scatter *sc)
 
     for (struct produce_batch *b = s->batches.first; b; b = b->next)
         produce_batch_drop(r, b); /* frees a recompressed copy that was never appended */
-    scatter_each (it, sc)
-        if (it->err) {
-            struct produce_part *p = container_of(it, struct produce_part, item);
+    scatter_each (it, sc) {
+        struct produce_part *p = container_of(it, struct produce_part, item);
 
-            if (p->lacks_room)
-                explain_lack_of_room(r, p);
+        if (it->err && p->lacks_room)
+            explain_lack_of_room(r, p);
+        if (it->err)
             part_fail(s, p, p->transaction ? verification_error(r, p) : it->err);
-        }
+        else
+            load_add_written(r, &it->id, p->batch.bytes.len);
+    }
     scatter_each_shard (shard, sc) {
         const struct produce_shard *state = shard->state;
 

@@ -597,6 +597,27 @@ def test_a_hostile_client_is_shown_as_text(broker, page, topic):
         assert page.texts("img") == [] and "\u202e" not in page.texts("main")[0]
 
 
+def test_the_page_is_not_among_the_busiest_clients(page):
+    """Its own load stands in a note below the table."""
+    for view in {"overview": ""}, {"load": ""}:
+        page.go(**view)
+        page.wait_for_texts("Not listed: weir ui itself, with")
+        assert not [text for text in page.texts("td.noted") if "weir-ui" in text]
+
+
+def test_commands_in_messages_are_shown_as_code(page):
+    """SQL's backticks stay."""
+    assert page.evaluate("""import('/controls.js').then(({failure}) => {
+        const shown = failure(new Error('no column `a`; `weir status` shows what is down'));
+        return [shown.lastChild.textContent, shown.querySelector('code').textContent];
+    })""") == ["no column `a`; weir status shows what is down", "weir status"]
+
+
+def test_a_lower_bound_of_a_lag_is_marked(page):
+    assert page.evaluate("""Promise.all([import('/groups.js'), import('/shared/format.js')]).then(([{totalLag}, {lagText}]) =>
+        [[1200, 0], [1200, null], [0, null]].map(lags => lagText(totalLag(lags.map(lag => ({currentOffset: 1, lag}))))))""") == ["1,200", "≥ 1,200", "–"]
+
+
 def test_new_events_join_the_list_and_each_appears_once(broker, page, topic):
     create_topic(broker, topic)
     page.go(events="", topic=topic, kind="change")
@@ -671,7 +692,7 @@ def test_the_rights_of_the_charts_user_suffice_and_a_missing_right_is_named(page
     page.find("td a", "orders")
 
     grant([of_cluster])
-    for view, *texts in (({"overview": ""}, "Everything works", "free", "You may see 1 group", "weir-tools", "User:honest"),
+    for view, *texts in (({"overview": ""}, "Everything works", "free", "You may see 1 group", "weir ui itself", "User:honest"),
                          ({"load": "", "tab": "users"}, "honest"), ({"events": "", "user": "admin"}, "set the password of user ann"),
                          ({"topics": "orders"}, "0 B"), ({"groups": ""}, "billing"), ({"users": ""}, "SCRAM-SHA-512", "bob"),
                          ({"user": "honest"}, "Describe, Describe configs\tThe cluster"), ({"user": "bob"}, "producer_byte_rate 5 MB/s")):

@@ -11,7 +11,8 @@ from urllib.parse import urlencode
 import pytest
 
 from harness import clients
-from harness.node import Node, weir
+from harness.cluster import Cluster
+from harness.node import BROKER, COMBINED, Node, weir
 from harness.ports import free_port
 from harness.wait import LIMIT, until
 from sql.support import NUMBERS, Ui
@@ -219,6 +220,69 @@ def test_the_last_line_reports_a_killed_command(ui):
     next_event(response, "row")
     os.kill(ui.children()[0], signal.SIGKILL)
     assert json.loads(response.readlines()[-1])["exit"] == 128 + signal.SIGKILL
+
+
+# ---- workers ----
+
+REFRESHED = ("status", "top-clients", "events", "consumer-groups")  # the commands of the overview
+
+
+@pytest.mark.asan
+def test_refreshing_starts_no_process_and_opens_no_connection(ui):
+    def sockets():
+        return {link for fd in Path(f"/proc/{worker}/fd").iterdir() if (link := str(fd.readlink())).startswith("socket:")}
+
+    for name in REFRESHED:
+        ui.call(name)
+    [worker] = ui.children()
+    before = sockets()
+    for name in 5 * REFRESHED:
+        ui.call(name)
+    assert ui.children() == [worker] and sockets() == before
+    ui.stop()
+    assert has_ended(worker)
+
+
+@pytest.mark.asan
+def test_a_worker_that_fails_or_is_killed_is_replaced(ui):
+    ui.call("topics")
+    ui.call("topics", topic="missing", code=1)
+    assert ui.children() == [] and len(ui.call("topics")[0]) == 1
+    os.kill(ui.children()[0], signal.SIGKILL)
+    until("the worker has ended", lambda: not ui.children())
+    assert len(ui.call("topics")[0]) == 1
+
+
+@pytest.mark.asan
+def test_a_worker_that_hangs_holds_up_no_other_request(ui):
+    ui.call("topics")
+    [worker] = ui.children()
+    os.kill(worker, signal.SIGSTOP)
+    with ui.request("/api/topics") as held:
+        assert len(ui.call("topics")[0]) == 1
+        os.kill(worker, signal.SIGCONT)
+        assert json.loads(held.readlines()[-1])["exit"] == 0
+
+
+def test_a_worker_finds_a_broker_at_its_new_address(tmp_path):
+    def brokers():
+        return ui.call("top-clients")[0]["brokers"]
+
+    cluster = Cluster(tmp_path, (COMBINED, BROKER)).start()
+    ui, moved = Server(cluster.node(1)), cluster.node(2)
+    until("both brokers respond", lambda: brokers() == 2)
+    workers = ui.children()
+    moved.stop()
+    moved.port = free_port()
+    moved.start()
+    until("both brokers respond again", lambda: brokers() == 2)
+    assert ui.children() == workers
+
+
+@pytest.mark.soak
+def test_an_idle_worker_ends(ui):
+    ui.call("topics")
+    until("the worker has ended", lambda: not ui.children(), seconds=60 + LIMIT)
 
 
 # ---- limits ----

@@ -213,8 +213,10 @@ class TestTroubles:
         row("runaway-job", "127.0.0.1, confluent-kafka-python", "B/s")
         row("reports", "min", "too slow")
         row("billing", "stuck partition", "orders-1 at offset 7, which client billing-worker")
+        assert "`" not in page.texts("main")[0]
         page.click("billing")
         page.wait_for("the group's view has the cause", lambda: re.search(r"Group billing is \d+ min behind.* orders-1", page.texts("main")[0]))
+        assert "`" not in page.texts("main")[0]
         page.click("orders")
         page.click("Events", "main a")
         row("ANONYMOUS", "changed the settings of topic orders: retention.ms=86400000")

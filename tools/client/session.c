@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "base/system/threads.h"
 #include "base/time.h"
+#include "net/client/client_security.h"
 #include "proto/schema/ApiVersions.h"
 #include "proto/schema/DescribeCluster.h"
 
@@ -18,6 +19,7 @@ struct queued_call {
 struct session {
     struct tool *t;
     struct arena arena;
+    bool is_lent;                     /* `t` is the guest of session_lend() */
     bool retry;                       /* session_schedule_retry() has ended the action */
     int64_t retry_until;              /* when retries end; 0 before the first retry */
     struct queued_call *first, **end; /* calls that were added and not sent yet */
@@ -47,10 +49,21 @@ static void wake_main_thread(struct session *s)
     system_semaphore_post(&s->loop_done); /* after this, `s` belongs to the main thread */
 }
 
+/* The client looks up a broker's address only once. A lent session may last for days, and meanwhile a broker
+ * may come back at another address. */
+static void update_addresses(struct session *s, const struct MetadataResponse *m)
+{
+    each (broker, m->brokers)
+        if (broker->port >= 0 && broker->port <= UINT16_MAX)
+            client_set_address(s->t->client, broker->node_id, broker->host, (uint16_t)broker->port);
+}
+
 static void on_call_done(struct client_call *call)
 {
     struct session *s = call->arg;
 
+    if (s->is_lent && !call->err && call->api->key == API_Metadata)
+        update_addresses(s, call->out);
     /* The error is copied, because the client may overwrite it while the main thread reads it. */
     if (call->connect_error) {
         struct connect_error *copy = arena_alloc(call->arena, sizeof(*copy));
@@ -240,8 +253,49 @@ bool session_open(struct tool *t)
     return s->err == E_OK;
 }
 
+void session_lend(struct tool *owner, struct tool *guest)
+{
+    struct session *s = owner->session;
+
+    guest->session = s;
+    guest->net = owner->net;
+    guest->pool = owner->pool;
+    guest->client = owner->client;
+    guest->client_settings = owner->client_settings;
+    guest->options = owner->options;
+    (void)client_security_ref(guest->options.security); /* for tool_end() */
+    s->t = guest;
+    s->is_lent = true;
+    session_forget_leaders(guest);
+}
+
+void session_take_back(struct tool *owner, struct tool *guest)
+{
+    struct session *s = owner->session;
+
+    owner->client = guest->client; /* A retry may have replaced the client. */
+    s->t = owner;
+    s->is_lent = s->retry = false;
+    s->retry_until = 0;
+    session_reset_arena(owner);
+}
+
+/* A guest's own timeout applies unless --command-config has one, as in a session of its own. */
+static void begin_as_guest(struct tool *t)
+{
+    const bool is_timeout_set = properties_get(&t->client_settings, "default.api.timeout.ms") ||
+                                properties_get(&t->client_settings, "request.timeout.ms");
+
+    if (t->timeout_ms > 0 && !is_timeout_set)
+        t->options.timeout_ns = t->timeout_ms * NS_PER_MS;
+}
+
 bool session_begin(struct tool *t)
 {
+    if (t->session && t->session->is_lent) {
+        begin_as_guest(t);
+        return !t->ended;
+    }
     bool controllers = flag_is_present(&t->flags, "bootstrap-controller");
     const char *flag = controllers ? "bootstrap-controller" : "bootstrap-server";
 
@@ -316,6 +370,8 @@ struct client_call *session_queue_call(struct tool *t, struct client_route route
     struct queued_call *a = arena_alloc(&s->arena, sizeof(*a));
 
     client_call_init(&a->call, api_key, route, in, &s->arena);
+    if (s->is_lent) /* The client's default is the owner's timeout. */
+        a->call.timeout_ns = t->options.timeout_ns;
     a->call.done = on_call_done;
     a->call.arg = s;
     *s->end = a;

@@ -26,6 +26,12 @@ bool session_open(struct tool *t);
  * false. */
 bool session_move(struct tool *t, const char *servers, bool to_controllers);
 
+/* Lends the session of `owner`, with its open connections, to the new tool `guest`, so that a process can run
+ * many commands with one login. The guest's session_begin() then connects to nothing, and ignores the guest's
+ * flags for the connection. `owner` must not be used until session_take_back(). */
+void session_lend(struct tool *owner, struct tool *guest);
+void session_take_back(struct tool *owner, struct tool *guest);
+
 /* Returns the route for a request that changes metadata. Any broker forwards such a request, but of the
  * controllers only the active one accepts it. */
 struct client_route session_controller_route(struct tool *t);

@@ -4,6 +4,7 @@
 #include "tools/cli/commands.h"
 #include "tools/client/session.h"
 #include "tools/ui/server.h"
+#include "tools/ui/worker.h"
 #include <inttypes.h>
 
 /* clang-format off */
@@ -13,6 +14,7 @@ const struct flag flags_ui[] = {
     {"read-only", 0, FLAG_BOOL, NULL, NULL, NULL, "refuse everything that changes the cluster"},
     {"service-id", 0, FLAG_TEXT, "ID", "default_", NULL, "names the catalog of streams, tables and queries"},
     {"sql-server", 0, FLAG_TEXT, "URL", NULL, NULL, "let this `weir sql server` run the page's SQL"},
+    {"worker", 0, FLAG_BOOL, NULL, NULL, NULL, NULL}, /* for the child processes of worker.h */
     FLAG_REGISTRY,
     FLAGS_CLIENT,
     {0},
@@ -90,7 +92,10 @@ void cmd_ui(struct tool *t)
     const char *host = flag_text(&t->flags, "host");
     struct addr at = {.port = (uint16_t)port};
 
-    if (port < 0 || port > UINT16_MAX)
+    t->client_id = "weir-ui"; /* By this id, the page tells its own load from that of other clients. */
+    if (flag_given(&t->flags, "worker"))
+        ui_worker_run(t);
+    else if (port < 0 || port > UINT16_MAX)
         tool_usage(t, "--port takes a number up to %d, not %" PRId64, UINT16_MAX, port);
     else if (!ip_parse(SLICE(host), at.ip))
         tool_usage(t, "--host takes an IP address, such as 0.0.0.0, not \"%s\"", host);

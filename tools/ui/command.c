@@ -7,7 +7,7 @@
 #include <signal.h>
 #include <unistd.h>
 
-enum { STDERR_MAX = 16 << 10, STOP_TIMEOUT_S = 10 };
+enum { STDERR_MAX = 16 << 10, STOP_TIMEOUT_S = 10, WORKER_IDLE_S = 60 };
 
 /* The child's stdout or stderr. */
 struct output {
@@ -18,7 +18,7 @@ struct output {
     uint8_t text[HTTP_PIECE];
 };
 
-/* A running command. It is freed when both its process and its response have ended. */
+/* A child process. It is freed when both the process and its response have ended. */
 struct child {
     struct ui_commands *all;
     struct http_request *request; /* NULL: the response has ended */
@@ -26,18 +26,26 @@ struct child {
     pid_t pid; /* 0: the process has ended */
     int exit_code;
     struct output out, err;
-    struct timer kill;
+    struct timer timer; /* stops a worker that is idle, and kills a process that doesn't stop */
+    /* Only a worker uses the remaining fields. */
+    bool is_worker;
+    bool has_succeeded; /* the worker has finished the request's command, and waits for the next one */
+    struct list link;   /* in ui_commands.idle_workers, or in no list */
+    struct bytes arguments;
+    struct part part;
+    struct out sent;
 };
 
 static void free_child(struct child *c)
 {
-    timer_stop(&c->kill);
+    timer_stop(&c->timer);
+    bytes_drop(&c->arguments);
     heap_free(c->all->tool->heap, c);
 }
 
 /* ---- the response ---- */
 
-/* Moves the child's stdout so far into the response. After the child has ended, adds the last line, with the
+/* Moves the child's stdout so far into the response. After the command has ended, adds the last line, with the
  * exit code and stderr, and returns false. */
 static bool write_output(struct http_body *body, struct bytes *to)
 {
@@ -48,7 +56,7 @@ static bool write_output(struct http_body *body, struct bytes *to)
     c->out.len = 0;
     if (c->out.is_open)
         sock_resume_reading(&c->out.sock);
-    if (c->pid)
+    if (c->pid && !c->has_succeeded)
         return true;
     bytes_printf(to, "\n"); /* the child may have died in the middle of a line */
     json_open(&j, NULL, '{');
@@ -59,28 +67,56 @@ static bool write_output(struct http_body *body, struct bytes *to)
     return false;
 }
 
-static void kill_child(struct timer *timer)
+static void set_timer(struct child *c, int seconds, void (*fire)(struct timer *timer))
 {
-    process_signal(container_of(timer, struct child, kill)->pid, SIGKILL);
-}
-
-/* Stops the child if its response has ended first. The child gets SIGTERM, so that a persistent query can end
- * its transaction, and SIGKILL only after a timeout. */
-static void on_response_ended(struct http_body *body)
-{
-    struct child *c = container_of(body, struct child, body);
     struct loop *loop = c->all->tool->net;
 
-    if (!c->pid) {
-        free_child(c);
-        return;
-    }
-    c->request = NULL;
+    c->timer.fire = fire;
+    timer_set(loop, &c->timer, loop_now(loop) + seconds * NS_PER_S);
+}
+
+static void kill_child(struct timer *timer)
+{
+    process_signal(container_of(timer, struct child, timer)->pid, SIGKILL);
+}
+
+/* The child gets SIGTERM, so that a persistent query can end its transaction, and SIGKILL only after a
+ * timeout. */
+static void stop_child(struct child *c)
+{
+    list_remove(&c->link);
     c->all->n_stopping++;
     if (c->out.is_open)
         sock_close(&c->out.sock); /* the child may be blocked in a write */
     process_signal(c->pid, SIGTERM);
-    timer_set(loop, &c->kill, loop_now(loop) + STOP_TIMEOUT_S * NS_PER_S);
+    set_timer(c, STOP_TIMEOUT_S, kill_child);
+}
+
+static void stop_idle_worker(struct timer *timer)
+{
+    stop_child(container_of(timer, struct child, timer));
+}
+
+void ui_commands_stop_workers(struct ui_commands *all)
+{
+    while (!list_empty(&all->idle_workers))
+        stop_child(list_first(&all->idle_workers, struct child, link));
+}
+
+/* Stops a command whose response has ended first, and keeps a worker that has finished its command. */
+static void on_response_ended(struct http_body *body)
+{
+    struct child *c = container_of(body, struct child, body);
+
+    c->request = NULL;
+    if (!c->pid) {
+        free_child(c);
+    } else if (c->has_succeeded && c->out.is_open && c->err.is_open) {
+        list_add(&c->all->idle_workers, &c->link);
+        set_timer(c, WORKER_IDLE_S, stop_idle_worker);
+    } else {
+        stop_child(c);
+    }
 }
 
 /* ---- the child's output ---- */
@@ -100,10 +136,16 @@ static struct slice get_output_buffer(struct sock *s)
 static void on_output(struct sock *s, size_t len)
 {
     struct output *o = container_of(s, struct output, sock);
+    struct child *c = o->child;
 
     o->len += len;
-    if (o == &o->child->out) {
-        http_resume(o->child->request);
+    if (o == &c->out) {
+        if (c->is_worker && o->text[o->len - 1] == 0) {
+            o->len--;
+            c->has_succeeded = true;
+        }
+        if (c->request)
+            http_resume(c->request);
     } else if (o->len > STDERR_MAX) { /* keep the end of stderr, which says why a command has failed */
         memmove(o->text, o->text + o->len - STDERR_MAX, STDERR_MAX);
         o->len = STDERR_MAX;
@@ -118,6 +160,8 @@ static void on_output_closed(struct sock *s, enum err why)
     struct child *c = o->child;
 
     o->is_open = false;
+    if (!list_empty(&c->link)) /* Somebody has killed an idle worker. */
+        stop_child(c);
     if (c->out.is_open || c->err.is_open)
         return;
     c->exit_code = process_wait(c->pid);
@@ -152,8 +196,8 @@ static void close_descriptor(int fd)
         close(fd);
 }
 
-/* Starts the command, and watches its outputs. Its stdin is a file without a name, which other users can't
- * read. Returns 0, or an errno. */
+/* Starts the process, and watches its outputs. A worker's stdin is the socket that is also its stdout. Any
+ * other child's stdin is a file without a name, which other users can't read. Returns 0, or an errno. */
 static int start_child(struct child *c, char *const *argv, struct slice input)
 {
     const int file = system_open_nameless_file();
@@ -167,7 +211,7 @@ static int start_child(struct child *c, char *const *argv, struct slice input)
         !system_open_socket_pair(out) || !system_open_socket_pair(err))
         error = errno;
     else
-        error = process_start_self(argv, (int[]){file, out[1], err[1]}, &c->pid);
+        error = process_start_self(argv, (int[]){c->is_worker ? out[1] : file, out[1], err[1]}, &c->pid);
     close_descriptor(file);
     close_descriptor(out[1]);
     close_descriptor(err[1]);
@@ -181,22 +225,78 @@ static int start_child(struct child *c, char *const *argv, struct slice input)
     return error;
 }
 
-void ui_command_run(struct ui_commands *all, struct http_request *r, char *const *argv)
+static char *const *worker_arguments(struct tool *t, struct arena *a)
+{
+    const char *config = flag_text(&t->flags, "command-config");
+    char *const argv[] = {"weir",
+                          "ui",
+                          "--worker",
+                          arena_printf(a, "--bootstrap-server=%s", t->options.bootstrap),
+                          config ? arena_printf(a, "--command-config=%s", config) : NULL,
+                          NULL};
+
+    return (char *const *)arena_copy(a, slice_of(argv, sizeof(argv))).p;
+}
+
+/* Starts a worker, or a process for the command `argv`. Returns NULL after responding with an error. */
+static struct child *child_new(struct ui_commands *all, struct http_request *r, char *const *argv,
+                               bool is_worker)
 {
     struct child *c = heap_alloc(all->tool->heap, sizeof(*c));
 
     c->all = all;
+    c->is_worker = is_worker;
+    list_init(&c->timer.link);
+    list_init(&c->link);
+    bytes_init(&c->arguments, all->tool->heap);
+
+    const int error = start_child(c, is_worker ? worker_arguments(all->tool, &r->arena) : argv, r->body);
+    if (!error)
+        return c;
+    free_child(c);
+    http_respond_text(r, 503, arena_printf(&r->arena, "A process can't be started: %s.", strerror(error)));
+    return NULL;
+}
+
+/* Takes the worker that has finished last, so that workers that aren't needed stay idle, and end. */
+static struct child *take_idle_worker(struct ui_commands *all)
+{
+    struct child *c = container_of(all->idle_workers.prev, struct child, link);
+
+    list_remove(&c->link);
+    timer_stop(&c->timer);
+    c->has_succeeded = false;
+    c->out.len = c->err.len = 0;
+    sock_resume_reading(&c->out.sock);
+    return c;
+}
+
+/* An error means that the worker has ended, which on_output_closed() handles. */
+static void on_arguments_sent(struct out *out, enum err err)
+{
+}
+
+static void send_arguments(struct child *c, char *const *argv)
+{
+    c->arguments.len = 0;
+    for (; *argv; argv++)
+        bytes_add(&c->arguments, *argv, strlen(*argv) + 1);
+    bytes_add(&c->arguments, "", 1);
+    c->part = (struct part){.mem = bytes_slice(&c->arguments), .len = c->arguments.len};
+    c->sent = (struct out){.v = &c->part, .n = 1, .done = on_arguments_sent};
+    sock_send(&c->out.sock, &c->sent);
+}
+
+void ui_command_run(struct ui_commands *all, struct http_request *r, char *const *argv, bool is_for_worker)
+{
+    const bool has_worker = is_for_worker && !list_empty(&all->idle_workers);
+    struct child *c = has_worker ? take_idle_worker(all) : child_new(all, r, argv, is_for_worker);
+
+    if (!c)
+        return;
     c->request = r;
     c->body = (struct http_body){.more = write_output, .end = on_response_ended, .is_live = true};
-    c->kill.fire = kill_child;
-    list_init(&c->kill.link);
-
-    const int error = start_child(c, argv, r->body);
-    if (error) {
-        free_child(c);
-        http_respond_text(r, 503,
-                          arena_printf(&r->arena, "A process can't be started: %s.", strerror(error)));
-    } else {
-        http_respond_in_pieces(r, "application/x-ndjson; charset=utf-8", &c->body);
-    }
+    if (c->is_worker)
+        send_arguments(c, argv);
+    http_respond_in_pieces(r, "application/x-ndjson; charset=utf-8", &c->body);
 }

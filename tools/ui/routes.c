@@ -33,6 +33,7 @@ struct command {
     enum { READS, WRITES, TAKES_READ_ONLY_FLAG } access;
     struct parameter parameters[9]; /* until one without a name */
     bool uses_registry;
+    bool reads_body; /* as its stdin; matters only with READS */
 };
 
 /* ---- access ---- */
@@ -107,6 +108,13 @@ static char *parameter_to_flag(const struct parameter *p, struct slice value, st
     return arena_printf(a, "--%s=%.*s", p->name, STR(value));
 }
 
+/* A worker shares only its connections to the brokers, and gets its commands on stdin. Changes are rare, so they
+ * gain nothing from a worker. */
+static bool is_for_worker(const struct command *command)
+{
+    return command->access == READS && !command->uses_registry && !command->reads_body;
+}
+
 /* Builds the command line from the route's words, the request's parameters and the server's options, and runs
  * it. */
 static void serve_command(struct http_request *r)
@@ -141,7 +149,7 @@ static void serve_command(struct http_request *r)
     else if (options->service_id && strcmp(argv.v[1], "sql") == 0)
         *vector_add(a, &argv) = arena_printf(a, "--service-id=%s", options->service_id);
     *vector_add(a, &argv) = NULL;
-    options->run_command(r, argv.v);
+    options->run_command(r, argv.v, is_for_worker(command));
 }
 
 static void serve_description(struct http_request *r)
@@ -190,7 +198,7 @@ static const struct http_route routes[] = {
       {"config", .kind = TEXT}}),
     COMMAND("/api/alter-configs", "configs --json --alter", WRITES,
      {{"topic", TOPIC, .is_required = true}, {"add-config", .kind = TEXT}, {"delete-config", .kind = TEXT}}),
-    COMMAND("/api/apply-preview", "apply /proc/self/fd/0 --json --dry-run", .access = READS),
+    COMMAND("/api/apply-preview", "apply /proc/self/fd/0 --json --dry-run", .access = READS, .reads_body = true),
     COMMAND("/api/groups", "groups --json --list", .access = READS),
     COMMAND("/api/consumer-groups", "consumer-groups --json --describe", READS,
      {{"group", .otherwise = "--all-groups"}}),

@@ -27,8 +27,9 @@ struct ui_options {
     bool read_only;
     /* Counts the running commands, including those whose requests are still arriving. */
     int (*count_commands)(struct ui_options *options);
-    /* Runs the command, and responds to the request. */
-    void (*run_command)(struct http_request *r, char *const *argv);
+    /* Runs the command, and responds to the request. With `is_for_worker`, the command may share its process
+     * with others (worker.h). */
+    void (*run_command)(struct http_request *r, char *const *argv, bool is_for_worker);
 };
 
 struct http_options ui_http_options(struct ui_options *options); /* `options` must outlive the HTTP server */

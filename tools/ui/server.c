@@ -26,9 +26,9 @@ static int count_commands(struct ui_options *options)
     return http_count_busy(s->http) + s->commands.n_stopping;
 }
 
-static void run_command(struct http_request *r, char *const *argv)
+static void run_command(struct http_request *r, char *const *argv, bool is_for_worker)
 {
-    ui_command_run(&container_of(r->arg, struct ui_server, options)->commands, r, argv);
+    ui_command_run(&container_of(r->arg, struct ui_server, options)->commands, r, argv, is_for_worker);
 }
 
 static void wake_main_thread(struct msg *msg)
@@ -48,6 +48,7 @@ static void await_commands(struct msg *msg)
 {
     struct ui_server *s = container_of(msg, struct ui_server, msg);
 
+    ui_commands_stop_workers(&s->commands);
     s->commands.stopped = call_begin(s->loop, msg, wake_main_thread);
     if (s->commands.n_stopping == 0)
         loop_return(msg);
@@ -75,6 +76,7 @@ enum err ui_server_start(struct tool *t, const struct ui_options *options, struc
     const struct http_options http = ui_http_options(&s->options);
 
     *s = (struct ui_server){.options = *options, .commands.tool = t, .loop = t->net, .at = at};
+    list_init(&s->commands.idle_workers);
     s->options.count_commands = count_commands;
     s->options.run_command = run_command;
     s->http = http_new(t->io, t->net, &http);

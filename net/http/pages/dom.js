@@ -68,3 +68,6 @@ export function tile(title, figure, graph) {
   return div('', el('small', {}, title), el('strong', {}, number, unit && el('i', {}, unit)), graph);
 }
 export const tiles = figures => div('tiles', figures.map(([title, figure]) => tile(title, figure)));
+
+// weir's messages put commands between backticks, which become code here. Other backticks stay, because SQL quotes names with them.
+export const withCode = text => text.split(/`((?:weir|journalctl) [^`]*)`/).map((part, i) => i % 2 ? el('code', {}, part) : part);

@@ -1,6 +1,6 @@
 // The overview of a cluster, on the status page and in `weir ui`: its findings, traffic, brokers, disks and moves. `s` is a status as
 // broker/monitor/status.h describes it. The elements have no event handlers, so patch() can update them.
-import {div, el, groupLink, link, section, span, tag, tile, topicLink} from './dom.js';
+import {div, el, groupLink, link, section, span, tag, tile, topicLink, withCode} from './dom.js';
 import {capital, compare, duration, listed, many, size, whole} from './format.js';
 import {plainTable} from './table.js';
 
@@ -55,7 +55,7 @@ function sentence(f) {
     rest = rest.slice(at + name.length);
     from = 1;
   }
-  return [...out, rest];
+  return [...out, withCode(rest)];
 }
 
 export const problem = (kind, title, time, ...details) =>
@@ -68,9 +68,9 @@ function findingAge(s, f) {
 }
 
 function findingNotice(s, f) {
-  const advice = `${capital(f.next)}.`.split('`').map((part, i) => i % 2 ? el('code', {}, part) : part);
   return problem(KINDS[f.level], sentence(f), f.level !== 'OK' && findingAge(s, f),
-    f.effects.length > 0 && el('ul', {}, f.effects.map(e => el('li', {className: KINDS[e.level]}, sentence(e)))), el('p', {}, advice));
+    f.effects.length > 0 && el('ul', {}, f.effects.map(e => el('li', {className: KINDS[e.level]}, sentence(e)))),
+    el('p', {}, withCode(`${capital(f.next)}.`)));
 }
 
 export const problemsOf = s => s.findings.filter(f => f.level !== 'OK');
@@ -131,7 +131,7 @@ const partitionLink = m => link({topic: m.topic}, `${m.topic}-${m.partition}`);
 
 export function balancerSection({balancer: b}) {
   const progress = m => m.from < 0 || m.bytes < 0 ? '–' : `${m.proposed || m.copied < 0 ? '' : `${size(m.copied)} of `}${size(m.bytes)}`;
-  return div('', b && section('Balancer', `${b.mode}: ${b.summary}`, b.moves.length > 0 && plainTable([
+  return div('', b && section('Balancer', withCode(`${b.mode}: ${b.summary}`), b.moves.length > 0 && plainTable([
     ['Partition', '', partitionLink], ['Brokers', '', m => m.from < 0 ? `${m.to} leads` : `${m.from} → ${m.to}`],
     ['Why', 'quiet wraps', m => m.reason], ['Size', 'wide', progress],
     ['Began', '', m => m.proposed ? tag('plain', 'proposed') : `${duration(m.age)} ago`]], b.moves.slice(0, MOVES_SHOWN))));

@@ -4,7 +4,7 @@ import {call} from './api.js';
 import {latestEvents} from './events.js';
 import {laggingGroups} from './groups.js';
 import {livePart, missingNodes} from './live.js';
-import {LOAD_COLUMNS, NO_LOAD} from './load.js';
+import {LOAD_COLUMNS, NO_LOAD, withoutThePage} from './load.js';
 import {div, el, link, patch, section} from './shared/dom.js';
 import {inBytes, inThousands, rate, size, sum, whole} from './shared/format.js';
 import {backupSection, balancerSection, brokersSection, extended, health, movesSection, problemsOf, rateTile} from './shared/overview.js';
@@ -44,12 +44,13 @@ export function clusterView(parameters, signal) {
   }
 
   async function updateLoad() {
-    const load = await call('top-clients', {limit: ROWS_SHOWN}, signal).catch(error => {
+    const load = await call('top-clients', {limit: 2 * ROWS_SHOWN}, signal).catch(error => {
       showTotals([]);
       throw error;
     });
     showTotals(load.brokerTotals);
-    patch(clients, plainTable(LOAD_COLUMNS.clients, load.clients, NO_LOAD));
+    const [rows, note] = withoutThePage(load.clients);
+    patch(clients, plainTable(LOAD_COLUMNS.clients, rows.slice(0, ROWS_SHOWN), NO_LOAD), note);
     return missingNodes(load.missingNodes, 'The traffic above and this table lack that load.');
   }
 

@@ -1,5 +1,5 @@
 // The elements that only `weir ui` has: tabs, messages about requests, forms and dialogs. The rules of dom.js hold here too.
-import {address, button, div, el, fill, link, nodes, span} from './shared/dom.js';
+import {address, button, div, el, fill, link, nodes, span, withCode} from './shared/dom.js';
 import {time} from './shared/format.js';
 
 const HOUR_MS = 3600 * 1000, DOWNLOAD_START_MS = 60 * 1000;
@@ -33,7 +33,8 @@ export function download(name, parts) {
 export const loading = () => el('p', {className: 'card message loading', role: 'status'}, 'Loading…');
 
 const banner = (kind, role, mark, children) =>
-  el('div', {className: `problem banner ${kind}`, role}, el('span', {className: 'mark', ariaHidden: true}, mark), div('', children));
+  el('div', {className: `problem banner ${kind}`, role}, el('span', {className: 'mark', ariaHidden: true}, mark),
+    div('', nodes([children]).map(child => child instanceof Node ? child : withCode(child))));
 export const notice = (...children) => banner('note', 'status', 'i', children);
 export const warning = text => banner('', 'status', '!', text);
 

@@ -3,7 +3,7 @@
 import {callForLines} from './api.js';
 import {changeAddress, field, notice, select, userLink} from './controls.js';
 import {livePart, missingNodes} from './live.js';
-import {button, div, groupLink, heading, link, patch, tag, topicLink} from './shared/dom.js';
+import {button, div, groupLink, heading, link, patch, tag, topicLink, withCode} from './shared/dom.js';
 import {capital, shorten, time, whole} from './shared/format.js';
 import {filteredList, plainTable} from './shared/table.js';
 
@@ -20,7 +20,7 @@ const subjectLinks = e => [[e.topic, topicLink], [e.group, groupLink], [e.user, 
 const COLUMNS = [
   ['Time (UTC)', 'when', e => time(e.timeMs).slice(0, -4)],
   ['Kind', 'left', e => tag(e.isWarning ? 'warn' : 'plain', e.kind)],
-  ['Event', 'wraps left story', e => e.text],
+  ['Event', 'wraps left story', e => withCode(e.text)],
   ['About', 'wide name left', e => subjectLinks(e).map(subject => div('', subject))],
   ['Node', 'wide quiet', e => e.node],
 ];

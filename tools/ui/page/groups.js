@@ -2,7 +2,7 @@
 import {call} from './api.js';
 import {failure, pending} from './controls.js';
 import {livePart} from './live.js';
-import {div, groupLink, link, patch, section, span, tag} from './shared/dom.js';
+import {div, groupLink, link, patch, section, span, tag, withCode} from './shared/dom.js';
 import {capital, compare, duration, lagText, many, sum, whole} from './shared/format.js';
 import {filteredList, plainTable, table} from './shared/table.js';
 
@@ -61,7 +61,7 @@ function liveGroups(content, show, signal) {
 
 export function laggingGroups(count, signal) {
   const place = div('lagging stacked'), columns = [['Group', '', g => groupLink(g.group)], BEHIND_COLUMN, CAUSE_COLUMN,
-    ['What the broker sees', 'wraps left quiet story', g => capital(g.lagInTime.detail ?? '')]];
+    ['What the broker sees', 'wraps left quiet story', g => withCode(capital(g.lagInTime.detail ?? ''))]];
   return liveGroups(place, groups => {
     const lagging = groups.filter(causeOf);
     patch(place, plainTable(columns, lagging.slice(0, count), `No group is known to lag. You may see ${many(groups.length, 'group')}.`),
@@ -87,7 +87,7 @@ function consumerGroups(signal) {
 async function otherGroups(signal) {
   const all = await call('groups', {}, signal).catch(error => error.partial); // consumerGroups() shows why groups can't be listed
   const others = all.filter(group => group.protocol && group.protocol !== 'consumer');
-  return others.length > 0 && section('Other groups', '`weir share-groups` and `weir streams-groups` show more', table([
+  return others.length > 0 && section('Other groups', withCode('`weir share-groups` and `weir streams-groups` show more'), table([
     ['Name', '', g => g.group],
     ['Protocol', '', g => g.protocol],
     ['State', '', g => groupStateTag(g.state)],

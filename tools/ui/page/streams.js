@@ -11,7 +11,6 @@ import {Table, table} from './shared/table.js';
 const LISTS = 'SHOW QUERIES EXTENDED; SHOW STREAMS EXTENDED; SHOW TABLES EXTENDED';
 const STATE_COLORS = {RUNNING: 'good', WAITING: 'warn', ERROR: 'bad'};
 
-const toWarning = text => warning(text.split('`').map((part, i) => i % 2 ? el('code', {}, part) : part));
 
 // A table that replaces only the cells that have changed, so that the focus and a click survive while its figures move.
 class SteadyTable {
@@ -113,7 +112,7 @@ export async function streamsView(parameters, signal) {
     const number = ++lastRead, notices = new Set();
     const results = await queryResults(LISTS, signal, text => notices.add(text));
     if (number !== lastRead) return;
-    const warnings = div('problems', [...notices].filter(text => !text.startsWith('nothing is declared')).map(toWarning));
+    const warnings = div('problems', [...notices].filter(text => !text.startsWith('nothing is declared')).map(warning));
     if (!warnings.isEqualNode(problems)) fill(problems, [...warnings.children]);
     queries.show(results[0].rows, ['There are none. ', el('code', {}, 'CREATE STREAM … AS SELECT'), ' makes one, and ',
       el('code', {}, 'weir sql server'), ' runs it.']);

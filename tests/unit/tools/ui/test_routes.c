@@ -25,7 +25,7 @@ static int count_commands(struct ui_options *options)
     return 1;
 }
 
-static void note_command(struct http_request *r, char *const *argv)
+static void note_command(struct http_request *r, char *const *argv, bool is_for_worker)
 {
     struct outcome *out = &container_of(r->arg, struct ui_world, options)->outcome;
     const char *command = "";

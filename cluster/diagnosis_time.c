@@ -102,9 +102,11 @@ static void late_groups_check(struct examination *x)
     struct subjects stuck = {0}, late = {0};
     const char *first_stuck = NULL;
     int64_t oldest_ms = 0;
+    bool is_lower_bound = false;
 
     each (g, x->view->late_groups) {
         subject_add(g->is_stuck ? &stuck : &late, g->group);
+        is_lower_bound |= g->is_lower_bound && !g->is_stuck;
         if (!g->is_stuck)
             oldest_ms = max(oldest_ms, g->age_ms);
         else if (!first_stuck)
@@ -112,7 +114,8 @@ static void late_groups_check(struct examination *x)
     }
     add_group_cause(x, FINDING_GROUP_STUCK, FINDING_MAY_DESCRIBE_GROUPS, &stuck, first_stuck);
     add_group_cause(x, FINDING_GROUP_LATE, FINDING_MAY_DESCRIBE_GROUPS, &late,
-                    text_of_duration(x->arena, oldest_ms / 1000));
+                    arena_printf(x->arena, "%s%s", text_of_duration(x->arena, oldest_ms / 1000),
+                                 is_lower_bound ? " or more" : ""));
 }
 
 void examine_times(struct examination *x)

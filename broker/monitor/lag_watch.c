@@ -275,6 +275,7 @@ static void report_late_groups(const struct lag_watch *w, struct arena *a, struc
                 (struct NodeStatusResponse_LateGroup){.group = arena_copy(a, v->row.group_id),
                                                       .is_stuck = is_stuck,
                                                       .age_ms = v->row.age_ms,
+                                                      .is_lower_bound = v->row.is_lower_bound,
                                                       .topic = arena_copy(a, v->row.topic),
                                                       .partition = v->row.partition,
                                                       .offset = v->row.offset};

@@ -360,7 +360,7 @@ groups:
           action: "`weir events --kind group` names the members. If they poll too late, lower max.poll.records or raise max.poll.interval.ms."
 
       - alert: WeirRetentionOvertakesGroup
-        expr: floor(100 * max by (job, cluster, group) (weir_group_retention_used_ratio{group!~"console-consumer-.*"})) >= 80
+        expr: floor(100 * max by (job, cluster, group) (max_over_time(weir_group_retention_used_ratio{group!~"console-consumer-.*"}[2m]))) >= 80
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -391,7 +391,7 @@ groups:
           action: "Look into the log of the consumer that has the partition: it may hang, or fail at that record."
 
       - alert: WeirGroupLate
-        expr: max by (job, cluster, group) (weir_group_lag_seconds) and max by (job, cluster, group) (weir_finding{finding="GROUP_LATE"})
+        expr: max by (job, cluster, group) (max_over_time(weir_group_lag_seconds[2m])) and max by (job, cluster, group) (weir_finding{finding="GROUP_LATE"})
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -3,7 +3,7 @@
 # Status is JSON: see status_write_node() in broker/monitor/status.h. It has the details of the Topic or Group that is named.
 # LimitsReached has the bits of enum node_limit. The directories are given by their paths.
 # A group may have several entries in ShareGroups, which add up. Lag is -1 in those that count deliveries.
-# IsLowerBound says that the Lag beside it may be too low, because some partition couldn't be measured.
+# IsLowerBound says that the Lag or AgeMs beside it may be too low, because some partition couldn't be measured.
 # FollowsKafka is true if the last active controller that the node knew is Apache Kafka.
 # CommittedSetAside names the partitions of which a log directory has committed records that a replica has truncated (log/set_aside.h).
 # UnconfirmedSetAside is true while it has such records that aren't known to be committed.
@@ -136,6 +136,7 @@ response
         Topic               string      0+  entity=topicName
         Partition           int32       0+
         Offset              int64       0+
+        IsLowerBound        bool        0+  tag=0
     # As struct flood in broker/node/reports.h. Only Brief names the user.
     Floods                  []Flood     0+  tag=41
         Dir                 string      0+

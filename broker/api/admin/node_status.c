@@ -40,8 +40,11 @@ static void hide_forbidden_late_groups(const struct request *r, struct NodeStatu
 
     each (g, out->late_groups) {
         if (!may(r, OP_DESCRIBE, RES_TOPIC, g->topic))
-            *g = (struct NodeStatusResponse_LateGroup){
-                .group = g->group, .is_stuck = g->is_stuck, .age_ms = g->age_ms, .topic = SLICE("")};
+            *g = (struct NodeStatusResponse_LateGroup){.group = g->group,
+                                                       .is_stuck = g->is_stuck,
+                                                       .age_ms = g->age_ms,
+                                                       .is_lower_bound = g->is_lower_bound,
+                                                       .topic = SLICE("")};
         if (may(r, OP_DESCRIBE, RES_GROUP, g->group))
             out->late_groups.v[n++] = *g;
     }

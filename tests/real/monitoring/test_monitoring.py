@@ -166,6 +166,16 @@ def test_a_stuck_group_and_the_lag_in_time_fire_alerts(tmp_path):
                  (6, "WeirGroupLate", ['group="late", severity="warning"']))
 
 
+@pytest.mark.needs("promtool")
+def test_a_late_leader_ends_no_alert_about_a_group(tmp_path):
+    """The scrape of minute 7 lacks the ages of the group's records."""
+    labels, gap = '{group="g", topic="t"}', "{0}x6 stale {0}x5"
+    series = {'weir_finding{finding="GROUP_LATE", group="g"}': "1x12", f"weir_group_lag_seconds{labels}": gap.format(2000),
+              f"weir_group_retention_used_ratio{labels}": gap.format(0.9)}
+    check_alerts(tmp_path, series, *((minute, alert, ['group="g", severity="warning"'])
+                                     for minute in (7, 8) for alert in ("WeirGroupLate", "WeirRetentionOvertakesGroup")))
+
+
 def firing(prometheus, alert):
     """Returns the summaries of the alerts with that name."""
     alerts = json.loads(http_get(prometheus.port, "/api/v1/alerts"))["data"]["alerts"]

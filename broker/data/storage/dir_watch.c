@@ -1,5 +1,6 @@
 #include "broker/data/storage/dir_watch.h"
 #include "base/trace.h"
+#include "broker/data/storage/kept_logs.h"
 #include "broker/data/storage/space_forecast.h"
 #include "broker/data/storage/store.h"
 #include "broker/node/bucket_health.h"
@@ -191,7 +192,7 @@ static int64_t room_bytes(const struct watched_dir *d, int64_t *disk_bytes)
     int64_t bytes_free;
 
     *disk_bytes = 0;
-    if (path_space(d->watch->node->io, d->dir->path, &bytes_free, disk_bytes))
+    if (usable_space(d->watch->node, d->dir->path, &bytes_free, disk_bytes))
         return INT64_MAX;
     return bytes_free - LOG_KEEP_FREE_BYTES;
 }

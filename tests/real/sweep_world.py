@@ -343,6 +343,17 @@ class World:
             yield dict(values, TopicId=bytes(16))  # a name or an id, not both
 
     @contextmanager
+    def undeletion_scene(self):
+        """A topic that is being undeleted, in which a group had an offset."""
+        deleted_id = self.create_topic("undeleted", 1)
+        self.do("OffsetCommit", 2, GroupId=self.own_group, Topics=[dict(Name="undeleted", Partitions=[{}])])
+        self.do("DeleteTopics", 3, TopicNames=["undeleted"], TimeoutMs=LIMIT * 1000)
+        begun = self.do("UndeleteTopic", 0, Action=1, TopicId=deleted_id, Name="undeleted", Demand=2)
+        yield dict(DeletedTopicId=deleted_id, TopicId=begun["Topics"][0]["UndeletedId"])
+        self.do("DeleteTopics", 3, TopicNames=["undeleted"], TimeoutMs=LIMIT * 1000)
+        self.admin.call("DeleteGroups", 0, GroupsNames=[self.own_group])
+
+    @contextmanager
     def offsets_scene(self):
         self.commit(self.own_group, 1)
         yield dict(groupId=self.own_group)
@@ -449,6 +460,7 @@ SCENES = {
     "topics": ("RestoreMetadata", "Metadata", "CreateTopics", "DeleteRecords", "CreatePartitions", "AlterConfigs", "IncrementalAlterConfigs",
                "AlterPartitionReassignments"),
     "deletion": ("DeleteTopics",),
+    "undeletion": ("UndeleteOffsets",),
     "offsets": ("OffsetCommit", "OffsetDelete", "DeleteGroups"),
     "classic": ("JoinGroup", "SyncGroup", "Heartbeat", "LeaveGroup"),
     "consumer": ("ConsumerGroupHeartbeat",),

@@ -6,7 +6,9 @@ from harness import clients
 from harness.cluster import Cluster
 from harness.node import Node
 from harness.wait import LIMIT, until
+from real.sweep_world import CLUSTER_RESOURCE, acl
 from tools.queues import QUICK, rewind, take, wait_for_lag, write_jobs
+from tools.test_accounts import ALTER, call, login, start_with_state
 
 pytestmark = pytest.mark.asan
 
@@ -81,3 +83,12 @@ def test_a_share_group_continues_at_its_start_offset(node):
     node.start()
     assert "Gave 1 group its offsets back" in node.weir("topics undelete", "jobs").stdout
     assert take(node, 2) == ["c", "d"]
+
+
+def test_alter_on_the_cluster_is_enough(tmp_path):
+    """The operator has no right on the topic, the six consumer groups, the share group or `__consumer_offsets`."""
+    cluster = start_with_state(tmp_path, 1)
+    call(cluster, "admin", "CreateAcls", 1, Creations=[acl(CLUSTER_RESOURCE, "kafka-cluster", "nobody", ALTER)])
+    cluster.weir("topics delete", "owner", *login(cluster, "admin"))
+    assert "Gave 7 groups" in cluster.weir("topics undelete", "owner", *login(cluster, "nobody")).stdout
+    cluster.stop()

@@ -3,6 +3,7 @@
  *   wire_gen check FILE         reads lines: message, version, hex; each must come back byte for byte */
 #include "broker/request/request.h"
 #include "proto/records/ConfigRecord.h"
+#include "proto/records/NoOpRecord.h"
 #include "proto/records/PartitionChangeRecord.h"
 #include "proto/records/PartitionRecord.h"
 #include "proto/records/TopicRecord.h"
@@ -41,6 +42,8 @@ static void without_ours_in_record(const struct proto_type *t, void *msg)
     }
     if (t == &PartitionChangeRecord_type)
         ((struct PartitionChangeRecord *)msg)->unclean_epoch = 0;
+    if (t == &NoOpRecord_type) /* all its fields are ours */
+        proto_defaults(t, msg);
     if (t == &KRaftVersionRecord_type) {
         struct KRaftVersionRecord *r = msg;
 
@@ -160,6 +163,9 @@ static bool ours(const struct proto_type *t)
     for (int i = 0; i < proto_metadata_n; i++)
         if (t == proto_metadata[i].type)
             return proto_metadata[i].key >= OWN_API_FIRST;
+    for (int i = 0; i < proto_records_n; i++)
+        if (t == proto_records[i].key || t == proto_records[i].value)
+            return proto_records[i].type >= OWN_API_FIRST;
     return t == &BalancerStatus_type;
 }
 

@@ -523,3 +523,18 @@ TEST(coordinator, failed_offset_deletion_does_not_block_groups)
              1); /* it is still there */
     node_world_drop(w);
 }
+
+/* The coordinator saves a deleted topic's offset, and deletes the saved offset when deleted.topic.retention.ms has passed. */
+TEST(coordinator, saved_offsets_go_when_the_deleted_topic_expires)
+{
+    struct sim_options o = sim_plain(10);
+    struct node_world *w = single_node(&o, "deleted.topic.retention.ms=10000", NULL);
+
+    CHECK_EQ(commit_error(node_request(w, 0, COMMIT, commit_of(&w->requests[0], 1))), 0);
+    CHECK_EQ(node_delete_topic(w, "t0"), 0);
+    node_run(w, 1000);
+    CHECK_EQ(node_offset(w, "__consumer_offsets", 0, -1), 3); /* the commit, its saved copy, its tombstone */
+    node_run(w, 30000);
+    CHECK_EQ(node_offset(w, "__consumer_offsets", 0, -1), 4);
+    node_world_drop(w);
+}

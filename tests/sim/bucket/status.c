@@ -26,7 +26,8 @@ static const char *find_warning(const struct diagnosis *d, const char *words)
     static const bool is_unrelated[FINDING_KINDS] = {
         [FINDING_BROKER_DOWN] = true,       [FINDING_QUORUM_AT_RISK] = true,
         [FINDING_UNDER_REPLICATED] = true,  [FINDING_UNKNOWN_PARTITIONS] = true,
-        [FINDING_RECORDS_SET_ASIDE] = true, [FINDING_DISK_ALMOST_FULL] = true};
+        [FINDING_RECORDS_SET_ASIDE] = true, [FINDING_DISK_ALMOST_FULL] = true,
+        [FINDING_RECORDS_GIVEN_UP] = true};
     const char *found = NULL;
 
     for (const struct finding *f = d->v; f < d->v + d->n && !found; f++)

@@ -58,6 +58,7 @@ static int draw_numbers(struct bucket_world *w, const char **sets)
         {"log.cleaner.purge.max.wait.ms", 0, bucket_world_below(w, 2) ? 500 : 1000000},
         {"log.cleaner.dedupe.buffer.size", 1 << 20, 1 << 20},
         {"log.scrub.interval.ms", 3000, w->damages ? 8000 : 100000},
+        {"deleted.topic.retention.ms", 0, 5000}, /* a deleted topic keeps its tiered objects for so long */
     };
     enum { NUMBERS = sizeof(numbers) / sizeof(numbers[0]) };
 

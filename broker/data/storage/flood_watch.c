@@ -39,6 +39,7 @@ struct watched_disk {
     bool may_refuse;
     struct disk_growth growth;
     VECTOR(struct flood_writer) writers;
+    bool is_idle;         /* then `timer` isn't set, and the next append asks for a survey */
     bool had_flooders;    /* after the last survey */
     bool has_reported;    /* the last report has named a topic */
     struct bytes refused; /* the names of the refused topics, as last logged */
@@ -209,8 +210,9 @@ static void offer_writer(struct watched_disk *d, const struct topic_growth *t, c
 static void add_partition_growth(struct watched_disk *d, const struct stored_partition *s)
 {
     struct open_log *o = s->open;
+    const bool has_appends = o && o->growth.produced > 0; /* most logs are idle, and needn't be looked at */
     const int64_t grown =
-        o ? log_growth_take(&o->growth, log_size(o->log), log_settings(o->log)->segment_bytes) : 0;
+        has_appends ? log_growth_take(&o->growth, log_size(o->log), log_settings(o->log)->segment_bytes) : 0;
     struct topic_growth *t =
         grown > 0 ? disk_growth_topic(&d->growth, s->topic) : map_get(&d->growth.topics, s->topic);
 
@@ -315,14 +317,9 @@ static void decide(struct msg *msg)
     map_each (const struct topic_growth, t, &d->growth.topics)
         has_flooders |= t->floods;
     atomic_store(&d->last_space_at, now->appended + now->room - last_space_bytes(now->total));
-
-    /* An idle directory has no timer, and its next append asks for a survey. */
-    const bool is_idle = !has_appends && !has_flooders;
-    const int64_t step = is_idle ? 0 : disk_growth_window(now->total) / SURVEYS_PER_WINDOW;
-
-    atomic_store(&d->survey_at, now->appended + step + 1);
-    if (!is_idle && !d->watch->stopped)
-        timer_set(d->watch->loop, &d->timer, loop_now(d->watch->loop) + SURVEY_MS * NS_PER_MS);
+    d->is_idle = !has_appends && !d->has_reported;
+    atomic_store(&d->survey_at,
+                 now->appended + 1 + (d->is_idle ? 0 : disk_growth_window(now->total) / SURVEYS_PER_WINDOW));
 
     const bool must_mark = has_flooders || d->had_flooders;
 
@@ -368,11 +365,10 @@ static void end_survey(struct msg *msg)
         return;
     }
     atomic_store(&d->is_busy, false);
-    /* What has asked for a survey during this one has found the directory busy. */
-    const bool has_missed_timer =
-        atomic_load(&d->survey_at) > d->sample.appended + 1 && list_empty(&d->timer.link);
-
-    if (d->must_save || has_missed_timer || atomic_load(&d->appended) >= atomic_load(&d->survey_at))
+    if (!d->is_idle)
+        timer_set(w->loop, &d->timer, loop_now(w->loop) + SURVEY_MS * NS_PER_MS);
+    /* The appends that have asked for a survey meanwhile have found the directory busy. */
+    if (d->must_save || atomic_load(&d->appended) >= atomic_load(&d->survey_at))
         ask_for_survey(d);
 }
 
@@ -426,6 +422,8 @@ void flood_watch_mark_found(struct flood_watch *w, struct store *st)
 
 void flood_watch_start(struct flood_watch *w)
 {
+    if (w->stopped)
+        return;
     w->is_started = true;
     each (d, *w)
         if (d->path)

@@ -5,13 +5,14 @@
  *     the pool reads the free space ─► each serving loop adds its logs' growth ─► the control loop decides,
  *     and reports the flooders for status and the metrics ─► each serving loop marks the flooders' logs
  *
- * A survey runs every two seconds while the directory gets appends or has flooders, and sooner if much is
+ * A survey runs every two seconds while the directory gets appends or refuses a topic, and sooner if much is
  * appended. A flooder is marked long before the disk is short of space, and each append counts against the
  * free space of the last survey. So the refusal begins at the right byte, however fast the disk fills.
  *
  * While the disk is in its last space, the directory's file weir-disk-growth keeps the refusals across
  * restarts (disk_growth_save()). A file that can't be read counts as empty.
  *
+ * Cost:   a survey looks at each partition once, and twice while a topic floods the disk.
  * Loop:   the control loop, and the open_log functions on the log's loop. A survey takes the directory's state
  *         from loop to loop, so only one loop at a time uses that state.
  * Memory: as in disk_growth.h. A log holds a reference to the account of its main writer. */

@@ -446,16 +446,19 @@ enum err log_dir_list(struct io *io, const char *dir, log_dir_cb visit, void *ar
 
 char *log_dir_unique_name(struct io *io, const char *name, const char *ending)
 {
-    const char *partition = strrchr(name, '-');
+    /* With a second suffix, log_dir_parse() wouldn't know the name, and no start would remove the directory. */
+    const size_t len = length_before_suffix(name, "-future") ?: strlen(name);
+    const char *partition = memrchr(name, '-', len);
     const size_t topic_len = (size_t)(partition - name);
+    const size_t partition_len = len - topic_len;
     /* If the result would be too long for a file name, the topic is shortened, as in Kafka. */
-    const size_t topic_max = NAME_BYTES_MAX - strlen(partition) - strlen(".") - ID_DIGITS - strlen(ending);
+    const size_t topic_max = NAME_BYTES_MAX - partition_len - strlen(".") - ID_DIGITS - strlen(ending);
     struct bytes to;
     uint8_t id[sizeof(struct uuid)];
 
     io_random(io, id, sizeof id);
     bytes_init(&to, io_heap(io));
-    bytes_printf(&to, "%.*s%s.", (int)min(topic_len, topic_max), name, partition);
+    bytes_printf(&to, "%.*s%.*s.", (int)min(topic_len, topic_max), name, (int)partition_len, partition);
     for (size_t i = 0; i < sizeof id; i++)
         bytes_printf(&to, "%02x", id[i]);
     bytes_printf(&to, "%s", ending);

@@ -206,6 +206,27 @@ TEST(log_dir, long_topic_name_is_shortened_for_deletion)
     on_disk_loop(long_name);
 }
 
+static void delete_copy(struct loop *loop, void *arg)
+{
+    struct io *io = arg;
+    char *copy = log_dir_unique_name(io, "a-b-7", "-future");
+    char *name = log_dir_unique_name(io, copy, "-delete");
+    enum log_dir_kind kind;
+    struct slice topic;
+    int32_t partition;
+
+    CHECK(log_dir_parse(name, &kind, &topic, &partition));
+    CHECK(kind == LOG_DIR_DELETE && slice_eq(topic, SLICE("a-b")) && partition == 7);
+    heap_free(io_heap(io), copy);
+    heap_free(io_heap(io), name);
+}
+
+/* The deleted copy of a move between log directories gets a name that the next start knows, and so removes. */
+TEST(log_dir, a_deleted_copy_has_the_name_of_a_deleted_log)
+{
+    on_disk_loop(delete_copy);
+}
+
 struct retry {
     struct log_world w;
     struct sim *sim;

@@ -13,7 +13,11 @@
  *
  * Why all committed records come back: each old witness had them. A holder that was in sync at the deletion
  * has noted its log's end then, so step 4 finds out if that log has lost records since. Without such a holder,
- * BEGIN demands what an election demands after a restart: two witnesses, or all of them. */
+ * BEGIN demands what an election demands after a restart: two witnesses, or all of them.
+ *
+ * A holder's log may turn out to be short or damaged. So if the end offset is known, the old witnesses that are
+ * down stay witnesses too, and take their logs back when they return. The election doesn't wait for them if a
+ * holder's log is whole (broker/data/replica/leaderless.c). */
 #include "base/text/text.h"
 #include "metadata/decide/change.h"
 #include "metadata/decide/decide.h"
@@ -92,9 +96,9 @@ static int32_t highest_deleted_epoch(const struct image_deleted_topic *d, struct
     return epoch;
 }
 
-/* Returns the highest leader epoch of the topic itself, and of all known topics that have had its new name. A
- * client that remembers such an epoch would ignore a leader with a lower one. */
-static int32_t highest_known_epoch(const struct undeletion *u)
+/* Returns the last life of the topic itself, and of all topics that have had its new name. A client that
+ * remembers a leader epoch of such a life would ignore a leader with a lower epoch. */
+static int32_t last_life(const struct undeletion *u)
 {
     struct image_deleted_topics all = image_deleted_topics_all(u->tip);
     int32_t epoch = 0;
@@ -102,13 +106,9 @@ static int32_t highest_known_epoch(const struct undeletion *u)
     for (const struct image_deleted_topic *d; (d = image_deleted_topics_next(&all));)
         if (d == u->deleted || slice_eq(d->name, u->in->name))
             epoch = max(epoch, highest_deleted_epoch(d, u->o->work));
-    if (!u->replaced)
-        return epoch;
-    struct image_partitions partitions = image_partitions_from(u->replaced, 0);
-
-    for (const struct image_partition *p; (p = image_partitions_next(&partitions));)
-        epoch = max(epoch, p->leader_epoch);
-    return epoch;
+    for (int32_t i = 0; u->replaced && i < (int32_t)u->replaced->partitions.count; i++)
+        epoch = max(epoch, image_partition(u->replaced, i)->leader_epoch);
+    return max(epoch / EPOCHS_PER_LIFE, image_last_life(u->tip, u->in->name));
 }
 
 /* ---- one partition ---- */
@@ -214,6 +214,15 @@ static struct api_error emit_empty_partition(struct undeletion *u, const struct 
     return API_OK;
 }
 
+/* Returns true if the replica stays a witness although its broker is down. A broker that returns without the
+ * log would count as a witness too, so an end offset has to prove the elected log. */
+static bool is_awaited(const struct undeletion *u, const struct record_partition *old, int32_t broker)
+{
+    const bool is_down = image_broker(u->tip, broker) && !broker_is_active(u->tip, broker);
+
+    return is_down && is_witness_of(old, broker) && u->end_offsets[old->index] > 0;
+}
+
 /* Returns the partition's new state, in which the holders are its witnesses. */
 static struct record_partition revive_partition(const struct undeletion *u,
                                                 const struct record_partition *old, struct ids holders)
@@ -234,9 +243,18 @@ static struct record_partition revive_partition(const struct undeletion *u,
         const kept_log *log = find_log(u, old->index, old->replicas.v[i]);
 
         dirs[i] = log ? log->directory_id : directory_for_new_replica(u->tip, old->replicas.v[i]);
+        if (is_awaited(u, old, old->replicas.v[i]) && i < old->dirs.n)
+            dirs[i] = old->dirs.v[i];
     }
     if (witnesses_are_kept(u->tip, p.replicas)) {
-        p.elr = holders;
+        VECTOR(int32_t) witnesses = {0};
+
+        each_value (id, holders)
+            *vector_add(u->o->work, &witnesses) = id;
+        each_value (id, old->replicas)
+            if (is_awaited(u, old, id))
+                *vector_add(u->o->work, &witnesses) = id;
+        p.elr = (struct ids){witnesses.v, witnesses.n};
     } else { /* there is no comparison of logs, so the first holder leads */
         p.leader = holders.v[0];
         p.isr = (struct ids){holders.v, 1};
@@ -299,7 +317,7 @@ static struct api_error check_undeletion(struct undeletion *u)
         return api_error(o, E_NOT_ENOUGH_REPLICAS,
                          "The topic may lack records, because it was deleted while it was being restored or "
                          "undeleted.");
-    const int32_t life = highest_known_epoch(u) / EPOCHS_PER_LIFE + 1;
+    const int32_t life = last_life(u) + 1;
 
     if (life >= PARTITION_EPOCH_MAX / EPOCHS_PER_LIFE)
         return api_error(o, E_INVALID_REQUEST, "The leader epochs of this topic or name are used up.");
@@ -340,6 +358,8 @@ static void emit_closed_topic(struct undeletion *u)
                             .deleted_by = arena_copy(o->work, u->deleted->deleted_by),
                             .undeleted_id = u->id,
                             .end_offsets = {u->end_offsets, u->deleted->n_partitions}};
+    ctl_emit(o, RECORD_NO_OP, false)->no_op =
+        last_life_record(u->tip, name, u->leader_epoch / EPOCHS_PER_LIFE, o->work);
     each (r, u->records) {
         if (r->type != RECORD_CONFIG || slice_is(r->config.name, SETTING_RESTORE_POINT))
             continue;

@@ -1,11 +1,15 @@
 #include "metadata/kinds/deleted_topics.h"
+#include "base/compression/codec.h"
 #include "base/text/text.h"
 #include "metadata/kinds/kinds.h"
 #include "metadata/kinds/tiers.h"
 #include "proto/restore_codes.h"
 #include "proto/undelete_codes.h"
 
-enum { LENGTH_BYTES = 4 };
+enum { LENGTH_BYTES = 4, LIFE_BYTES = 2, LIVES_BYTES = 1024 * LIFE_BYTES };
+
+/* The id of the table of lives. It is the highest id, so the table is the last entry. */
+static const struct uuid LIVES_ID = {.b = {[0 ... 15] = 0xff}};
 
 static struct slice deleted_topic_key(const struct pval *v)
 {
@@ -37,19 +41,34 @@ const struct image_kind deleted_topic_kind = {.map = {.key = deleted_topic_key, 
 
 /* ---- reading ---- */
 
-const struct image_deleted_topic *image_deleted_topic(const struct image *i, struct uuid id)
+static const struct image_deleted_topic *find_entry(const struct image *i, struct uuid id)
 {
     return (const struct image_deleted_topic *)pmap_get(&i->deleted_topics, slice_of(id.b, sizeof(id.b)));
 }
 
+const struct image_deleted_topic *image_deleted_topic(const struct image *i, struct uuid id)
+{
+    return uuid_eq(id, LIVES_ID) ? NULL : find_entry(i, id);
+}
+
+struct image_deleted_topics image_deleted_topics_all(const struct image *i)
+{
+    return (struct image_deleted_topics){pmap_first(&i->deleted_topics)};
+}
+
+const struct image_deleted_topic *image_deleted_topics_next(struct image_deleted_topics *all)
+{
+    const struct image_deleted_topic *d = (const struct image_deleted_topic *)pmap_next(&all->it);
+
+    return d && !uuid_eq(d->id, LIVES_ID) ? d : NULL;
+}
+
 const struct image_deleted_topic *image_deleted_topic_by_prefix(const struct image *i, struct slice prefix)
 {
-    struct pmap_iter it = pmap_from(&i->deleted_topics, prefix);
-    const struct pval *first = pmap_next(&it);
+    struct image_deleted_topics from = {pmap_from(&i->deleted_topics, prefix)};
+    const struct image_deleted_topic *first = image_deleted_topics_next(&from);
 
-    if (!first || !key_has_prefix(deleted_topic_key(first), prefix))
-        return NULL;
-    return (const struct image_deleted_topic *)first;
+    return first && key_has_prefix(deleted_topic_key(&first->ref), prefix) ? first : NULL;
 }
 
 bool deleted_topic_next_record(struct slice *rest, struct arena *a, struct meta_record *out)
@@ -82,6 +101,32 @@ const struct image_topic *deleted_topic_successor(const struct image *i, const s
     if (!t || !topic_is_being_undeleted(i, t, &deleted_id))
         return NULL;
     return t;
+}
+
+/* ---- the table of lives ---- */
+
+static size_t place_of_life(struct slice name)
+{
+    return crc32c(0, name.p, name.len) % (LIVES_BYTES / LIFE_BYTES) * LIFE_BYTES;
+}
+
+int32_t image_last_life(const struct image *i, struct slice name)
+{
+    const struct image_deleted_topic *lives = find_entry(i, LIVES_ID);
+
+    return lives ? get_be16(lives->records.p + place_of_life(name)) : 0;
+}
+
+struct NoOpRecord last_life_record(const struct image *i, struct slice name, int32_t life, struct arena *a)
+{
+    const struct image_deleted_topic *old = find_entry(i, LIVES_ID);
+    uint8_t *lives = arena_alloc(a, LIVES_BYTES);
+
+    if (old)
+        memcpy(lives, old->records.p, LIVES_BYTES);
+    put_be16(lives + place_of_life(name), (uint16_t)life);
+    return (struct NoOpRecord){
+        .topic_id = LIVES_ID, .deleted_ms = 1, .records = slice_of(lives, LIVES_BYTES)};
 }
 
 /* ---- replay ---- */
@@ -152,7 +197,9 @@ static void put_entry(struct image *i, struct free_list *fl, const struct NoOpRe
     d->end_offsets = pack(&p, r->end_offsets.v, offsets_bytes, alignof(int64_t));
     d->deleted_by = pack_slice(&p, r->deleted_by);
     d->records = pack_slice(&p, records);
-    if (read_summary(d, fl->heap))
+    const bool is_valid = uuid_eq(d->id, LIVES_ID) ? records.len == LIVES_BYTES : read_summary(d, fl->heap);
+
+    if (is_valid)
         pmap_put(&i->deleted_topics, fl, &d->ref);
     else
         heap_free(fl->heap, d);

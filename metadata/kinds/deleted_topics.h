@@ -13,7 +13,11 @@
  * Records has the metadata records that would create the topic as it last was: the topic, its partitions, its
  * settings and its tiers. Each record follows its length, which has four bytes and is big-endian.
  *
- * Always: an entry's Records begin with a TopicRecord. Nothing else in an entry is checked. */
+ * One more entry belongs to no topic, and is never removed. Its id has all bits set, and its Records are the
+ * "table of lives": for each hash value of a name, the last life (proto/undelete_codes.h) that an undeletion has
+ * begun under such a name, in two big-endian bytes. Only image_last_life() shows that entry.
+ *
+ * Always: the Records of a topic's entry begin with a TopicRecord. Nothing else in an entry is checked. */
 #pragma once
 #include "metadata/image.h"
 
@@ -36,7 +40,18 @@ struct image_deleted_topic {
 const struct image_deleted_topic *image_deleted_topic(const struct image *i, struct uuid id);
 /* Like image_deleted_topic(), but finds the topic by the first bytes of its id. */
 const struct image_deleted_topic *image_deleted_topic_by_prefix(const struct image *i, struct slice prefix);
-IMAGE_WALK(deleted_topic, deleted_topics) /* in the order of their ids */
+/* Iterates over the deleted topics, in the order of their ids. */
+struct image_deleted_topics {
+    struct pmap_iter it;
+};
+struct image_deleted_topics image_deleted_topics_all(const struct image *i);
+const struct image_deleted_topic *image_deleted_topics_next(struct image_deleted_topics *all);
+
+/* Returns a life that is no lower than any that an undeletion has begun under this name, or 0. The name's
+ * earlier topics may have been purged or renamed, but a client may still know their leader epochs. */
+int32_t image_last_life(const struct image *i, struct slice name);
+/* Returns the record that raises the name's last life to `life`. The record's data is in the arena. */
+struct NoOpRecord last_life_record(const struct image *i, struct slice name, int32_t life, struct arena *a);
 
 /* Decodes the first metadata record in *rest, which begins as an entry's `records`, and advances *rest.
  * Returns false at the end, and at a record that can't be decoded, which stays in *rest. */

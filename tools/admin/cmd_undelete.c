@@ -2,6 +2,7 @@
  * metadata/decide/undelete.c has the steps, and why they lose no record. All progress is in the cluster, so
  * the command may be interrupted at any moment, and the same command continues. */
 #include "base/containers/map.h"
+#include "proto/schema/ElectLeaders.h"
 #include "proto/schema/ListTransactions.h"
 #include "proto/schema/RestoreRecords.h"
 #include "proto/undelete_codes.h"
@@ -25,6 +26,7 @@ const struct flag flags_topics_undelete[] = {
 enum {
     ALL_LOGS_PATIENCE_MS = 5000,  /* how long the command waits for the log of each running replica */
     LEADERS_PATIENCE_MS = 300000, /* how long it waits while no further partition gets ready */
+    WITNESS_PATIENCE_MS = 15000,  /* how long --accept-loss lets an election wait for a broker that is down */
     RETRY_MS = 100,
     PARTITIONS_PER_REQUEST = 500
 };
@@ -226,7 +228,8 @@ static const char *obstacle_text(struct tool *t, enum err err)
     if (err == E_REQUEST_TIMED_OUT)
         return "waits until min.insync.replicas replicas have its records";
     if (err == E_KAFKA_STORAGE_ERROR)
-        return "has a damaged or offline log";
+        return "has a damaged or offline log; if no replica can repair it, `weir scrub --skip` gives up the "
+               "damaged records";
     return err ? arena_printf(session_arena(t), "isn't ready: %s", err_text(err)) : "is being synced";
 }
 
@@ -289,7 +292,7 @@ static void advance_partitions(struct undeletion *u, const struct UndeleteTopicR
         if (u->stages[index] != stage)
             continue;
         if (p->leader_id < 0) {
-            note_obstacle(u, index, "has no leader yet");
+            note_obstacle(u, index, "has no leader yet, and may need the log of a broker that is down");
             continue;
         }
         struct RestoreRecordsRequest *in = request_for(u, calls, &n, p->leader_id);
@@ -303,6 +306,25 @@ static void advance_partitions(struct undeletion *u, const struct UndeleteTopicR
         session_call_all(u->t, calls, n);
     for (int i = 0; i < n && !u->t->ended; i++)
         take_response(u, &calls[i]);
+}
+
+/* Has the partitions without a leader elect one from the logs that are there. If the request fails, the next
+ * round repeats it. */
+static void force_elections(struct undeletion *u, const struct UndeleteTopicResponse *topic)
+{
+    enum { UNCLEAN = 1 };
+    struct ElectLeadersRequest *in = session_request(u->t, API_ElectLeaders);
+    struct ElectLeadersRequest_TopicPartitions leaderless = {
+        .topic = u->name, .partitions.v = arena_array(session_arena(u->t), int32_t, u->n_partitions)};
+
+    for (int32_t index = 0; index < u->n_partitions; index++)
+        if (topic->partitions.v[index].leader_id < 0)
+            leaderless.partitions.v[leaderless.partitions.n++] = index;
+    in->election_type = UNCLEAN;
+    in->topic_partitions.v = &leaderless;
+    in->topic_partitions.n = 1;
+    if (leaderless.partitions.n > 0)
+        (void)session_try(u->t, client_any(), API_ElectLeaders, in);
 }
 
 static bool prepare_partitions(struct undeletion *u)
@@ -325,6 +347,8 @@ static bool prepare_partitions(struct undeletion *u)
             break;
         if (u->n_ready > n_ready)
             progress_at = session_now(t);
+        if (u->accepts_loss && session_now(t) - progress_at >= WITNESS_PATIENCE_MS * NS_PER_MS)
+            force_elections(u, topic);
         if (session_now(t) - progress_at >= LEADERS_PATIENCE_MS * NS_PER_MS) {
             tool_fail(t,
                       "%s. %.*s stays closed to clients. Look at `weir status`, and then run the same "

@@ -10,6 +10,8 @@
 #include "log/damage/gaps.h"
 #include "log/manifest.h"
 #include "metadata/election/reported_logs.h"
+#include "metadata/election/witnesses.h"
+#include "metadata/kinds/deleted_topics.h"
 
 enum { REPEAT_MS = 2000 };
 
@@ -58,6 +60,29 @@ static bool is_settled(const struct partition *p)
     return p->rep.role == ROLE_NONE && p->n_truncations == 0 && !log_is_lent(p->log);
 }
 
+/* Returns true if the topic is being undeleted, this log reaches the end offset of the deletion, and no other
+ * witness runs. The log then has all committed records, like one that has been in the ISR. A witness that runs
+ * is worth waiting for, because it may have further records of acks=1. */
+static bool is_last_undeleted_log(const struct partitions *ps, const struct image_topic *topic,
+                                  const struct image_partition *ip, int64_t end)
+{
+    const struct image *image = ps->owner->image;
+    const int32_t index = partition_index(ip);
+    struct meta_record r;
+    struct uuid deleted_id;
+
+    if (!topic_is_being_undeleted(image, topic, &deleted_id))
+        return false;
+    const struct image_deleted_topic *deleted = image_deleted_topic(image, deleted_id);
+    const int64_t needed = deleted && index < deleted->n_end_offsets ? deleted->end_offsets[index] : 0;
+
+    partition_record(topic, ip, &r);
+    each_value (id, partition_replicas(ip))
+        if (id != ps->owner->node->id && is_witness_of(&r.partition, id) && broker_is_unfenced(image, id))
+            return false;
+    return needed > 0 && end >= needed;
+}
+
 /* Reports the replica's log, or that the log is offline. A replica that isn't loaded is loaded now, and
  * reported afterwards. */
 static void report_if_settled(struct partitions *ps, const struct image_topic *topic,
@@ -74,6 +99,7 @@ static void report_if_settled(struct partitions *ps, const struct image_topic *t
         report_log(ps->owner->node, id, &log);
     } else if (p && is_settled(p)) {
         summarize(ps, p, &log);
+        log.was_in_sync |= is_last_undeleted_log(ps, topic, ip, log.end);
         report_log(ps->owner->node, id, &log);
     }
     if (!p)

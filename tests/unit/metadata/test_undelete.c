@@ -127,6 +127,46 @@ TEST(undelete, leader_epochs_exceed_those_of_the_name)
     cluster_stop(&c);
 }
 
+/* A client may remember the epochs of a topic that the controller has forgotten. */
+TEST(undelete, leader_epochs_exceed_those_of_a_purged_topic)
+{
+    const int64_t ends[] = {1, 1, 1};
+    struct UndeleteTopicResponse out = {0};
+    struct cluster c;
+
+    start_with_topic(&c);
+    const struct uuid first = delete_t(&c);
+
+    CHECK_OK(begin(&c, first, DEMAND_ALL_LOGS, ends));
+    cluster_call(&c, decide_undelete_topic,
+                 &(struct UndeleteTopicRequest){.action = UNDELETE_OPEN, .topic_id = first}, &out, 0);
+    const struct uuid second = delete_t(&c);
+
+    cluster_call(&c, decide_undelete_topic,
+                 &(struct UndeleteTopicRequest){.action = UNDELETE_PURGE, .topic_id = second}, &out, 0);
+    CHECK_EQ(out.error_code, 0);
+    cluster_place(&c, "t", 3, (int32_t[]){1, 2, 3});
+    CHECK_OK(begin(&c, delete_t(&c), DEMAND_ALL_LOGS, ends));
+    CHECK_EQ(cluster_part(&c, "t", 0)->leader_epoch, 2 * EPOCHS_PER_LIFE);
+    cluster_stop(&c);
+}
+
+/* The only log that is at hand may turn out to be short or damaged. A broker that is down then has to take its log back. */
+TEST(undelete, a_witness_that_is_down_stays_a_witness)
+{
+    struct cluster c;
+
+    start_with_topic(&c);
+    CHECK_OK(cluster_propose(&c, "12"));
+    const struct uuid id = delete_t(&c);
+
+    CHECK(cluster_fence(&c, 2));
+    CHECK_OK(begin(&c, id, DEMAND_ALL_RECORDS, (int64_t[]){9, NO_LOG, 3}));
+    CHECK_EQ(cluster_part(&c, "t", 0)->elr.n, 2);
+    CHECK(ids_has(cluster_part(&c, "t", 0)->elr, 2));
+    cluster_stop(&c);
+}
+
 /* Neither time nor a purge takes the entry away that an unfinished undeletion needs. */
 TEST(undelete, a_topic_that_is_being_undeleted_isnt_forgotten)
 {

@@ -506,8 +506,12 @@ static bool rename_for_keeping(struct log *log, const char *kept_name)
     if (is_unavailable || (!log_is_loaded(log) && find_own_directory(log)) || !log->dir_exists)
         return false;
     /* A kept log gets no checkpoint any more. Without its start offset in the manifest, an undeletion would
-     * bring back deleted records. */
-    if (log->start > 0 && log->manifest.dirty && !log_is_offline(log))
+     * bring back deleted records. And with log.durable, a power cut must not make an undeletion refuse a log
+     * that falls short of the end offset in its name. */
+    const bool may_lack_start = log->start > 0 && log_manifest_is_due(log);
+    const bool may_lose_end = log_settings(log)->durable && log->synced < log->end;
+
+    if ((may_lack_start || may_lose_end) && !log_is_offline(log))
         (void)log_sync(&log, 1, LOG_SYNC_ALL);
     for (uint32_t i = 0; i < log->segments_n; i++)
         segment_files_close(log->segments[i]);

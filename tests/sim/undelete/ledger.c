@@ -53,6 +53,8 @@ static void read_state(struct undelete_ledger *l, struct incarnation *t, const s
         const uint32_t isr = node_set_of(partition_isr(p));
         const uint32_t listed = node_set_of(partition_last_elr(p));
 
+        if (isr & ~t->partitions[i].isr)
+            t->isr_grown_ns = sim_now(l->s);
         t->partitions[i] = (struct last_state){.replicas = node_set_of(partition_replicas(p)),
                                                .isr = isr,
                                                .witnesses = isr | node_set_of(partition_elr(p)) | listed,
@@ -122,7 +124,8 @@ static void note_deletion(struct undelete_ledger *l, struct incarnation *t, cons
     t->gone_by = image->offset;
     t->deleted_ns = sim_now(l->s);
     t->is_remembered = true;
-    t->undisturbed = ~l->troubled;
+    /* A broker may learn in one step that its replica is in the ISR, and that the topic is deleted. */
+    t->undisturbed = sim_now(l->s) - t->isr_grown_ns < NS_PER_S / 2 ? 0 : ~l->troubled;
     t->harmed |= l->short_of_space;
     if (t->is_closed) /* it has taken some of its parent's logs with it */
         t->parent->harmed = ~UINT32_C(0);
@@ -200,13 +203,16 @@ static void after_event(struct sim_watcher *w)
     }
 }
 
-/* A broker that was down at the deletion logs another line. */
+/* Notes the replicas that were in sync when they were put away, by the names of log/dir/kept.h. */
 static void read_log_line(struct sim_watcher *w, int node, struct slice line)
 {
     struct undelete_ledger *l = container_of(w, struct undelete_ledger, watcher);
     static const char news[] = " is deleted: renamed to ";
 
-    if (!memmem(line.p, line.len, news, strlen(news)))
+    static const char not_in_sync[] = "0000000000000000-delete";
+
+    if (!memmem(line.p, line.len, news, strlen(news)) ||
+        memmem(line.p, line.len, not_in_sync, strlen(not_in_sync)))
         return;
     for (struct incarnation *t = l->all; t < l->all + l->n; t++)
         for (int i = 0; i < t->n_partitions && t->is_remembered; i++) {

@@ -34,8 +34,7 @@ struct window {
 /* A set of nodes has a bit for each. */
 struct last_state {
     uint32_t replicas, isr, witnesses;
-    uint32_t
-        put_away; /* these have kept their logs when they learned of the deletion, and have had power since */
+    uint32_t put_away; /* these have kept their logs as being in sync, and have had power since */
     int32_t leader;
 };
 
@@ -56,6 +55,7 @@ struct incarnation {
     bool may_be_purged;
     bool is_loss_accepted; /* a command with --accept-loss has named this deleted topic */
     bool may_lack_records; /* of its ancestors */
+    int64_t isr_grown_ns;  /* when a replica last joined an ISR */
     uint32_t unfenced_at_birth;
     uint32_t harmed;      /* the nodes on which a fault may have destroyed some of its files */
     uint32_t undisturbed; /* the nodes that met no fault around its deletion */

@@ -68,8 +68,8 @@ void group_lag_start(struct group_lag *l)
                                       .deadline = loop_now(l->net->loop) + NS_PER_S};
     arena_init(&l->scratch, node->heap, SIZE_MAX);
     end_offsets_init(&l->ends, l->net, on_end_offsets_known);
-    l->ends.is_patient =
-        true; /* A timeout would close a connection that a distant leader is still setting up. */
+    /* A timeout would close a connection to a distant leader while it is still being set up. */
+    l->ends.is_patient = true;
     l->copies = arena_array(&l->scratch, *l->copies, n);
     for (int32_t i = 0; i < n; i++) {
         const struct image_partition *p = image_partition(offsets, i);

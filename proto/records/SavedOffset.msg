@@ -10,3 +10,5 @@ key versions=0 flexible=none
 value versions=0 flexible=0+
     offset    int64   0+
     metadata  string  0+
+    # What an open transaction was committing at the deletion. The transaction's end isn't known.
+    pendingOffset  int64  0+  tag=0 default=-1

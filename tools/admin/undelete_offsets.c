@@ -57,6 +57,13 @@ static void take_result(struct progress *p, struct UndeleteOffsetsResponse_Coord
     p->restored += result->restored;
     each (group, result->busy_groups)
         warn_of_busy_group(p, group);
+    each (pending, result->pending_offsets)
+        tool_warn(
+            p->t,
+            "The group %.*s was committing offset %lld of partition %d in a transaction, and doesn't get "
+            "that offset back. If the transaction has committed, set the offset before the group starts, "
+            "or the group processes records twice.",
+            STR(pending->group_id), (long long)pending->offset, pending->partition);
 }
 
 static void take_response(struct progress *p, const struct client_call *call)

@@ -15,6 +15,7 @@
 #include "metadata/image.h"
 #include "proto/records/ConsumerGroupRegularExpression.h"
 #include "proto/records/OffsetCommit.h"
+#include "proto/records/SavedOffset.h"
 #include "proto/schema/JoinGroup.h"
 #include "proto/schema/OffsetFetch.h"
 #include "proto/stored_record.h"
@@ -672,7 +673,7 @@ static inline bool is_other_topic(struct uuid have, struct uuid requested)
 bool offsets_are_worth_saving(const struct groups *gs, struct uuid topic_id);
 /* Adds the record that saves an offset of `g`, if the offset is worth saving and there is memory to spare. */
 void saved_offsets_record(struct step *s, const struct group *g, struct uuid topic_id, int32_t partition,
-                          int64_t offset, struct slice metadata);
+                          const struct SavedOffsetValue *value);
 enum err saved_offsets_replay(struct groups *gs, const struct proto_record *row, struct slice key,
                               struct slice value, struct slice owner);
 /* Catches up with the topics that were deleted, or ceased to be undeletable, before the coordinator began. */

@@ -38,8 +38,15 @@ static void delete_topic_offset(struct step *s, const struct group *g, struct sl
 {
     if (has_pending_for_other_topic(c, topic_id))
         return;
-    if (c->count > 0)
-        saved_offsets_record(s, g, topic_id, committed_partition(c), c->offset, c->metadata);
+    struct SavedOffsetValue saved = {.offset = -1, .metadata = SLICE(""), .pending_offset = -1};
+
+    if (c->count > 0) {
+        saved.offset = c->offset;
+        saved.metadata = c->metadata;
+    }
+    for (const struct pending *p = c->pending; p; p = p->next)
+        saved.pending_offset = max(saved.pending_offset, p->commit->offset);
+    saved_offsets_record(s, g, topic_id, committed_partition(c), &saved);
     record_deletion(s, g, topic, committed_partition(c));
 }
 

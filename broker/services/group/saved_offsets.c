@@ -4,6 +4,7 @@
  * SavedOffset record, whose key has the topic's id. One record for all partitions could exceed
  * max.message.bytes. In memory, the saved offsets are the committed offsets of a second struct groups,
  * groups.saved, in which a topic's id takes the place of its name. No request looks at those groups.
+ * Their offsets never expire, so the field expire_ms has the record's pendingOffset.
  *
  * Always: 1. While a topic can be undeleted, none of its offsets is overwritten before it is saved.
  *         2. A saved offset is deleted when its topic can't be undeleted any more, or when an operator deletes
@@ -74,15 +75,14 @@ static void warn_of_unsaved_offsets(struct step *s, const struct group *g)
 }
 
 void saved_offsets_record(struct step *s, const struct group *g, struct uuid topic_id, int32_t partition,
-                          int64_t offset, struct slice metadata)
+                          const struct SavedOffsetValue *value)
 {
     const struct SavedOffsetKey key = {.group = g->id, .topic_id = topic_id, .partition = partition};
-    const struct SavedOffsetValue value = {.offset = offset, .metadata = metadata};
 
     if (!offsets_are_worth_saving(s->gs, topic_id))
         return;
     if (owner_has_spare_memory(g->owner, heap_used(s->gs->heap), s->gs->config.memory_max))
-        group_record_add(s, SAVED_OFFSET_RECORD, &key, 0, &value);
+        group_record_add(s, SAVED_OFFSET_RECORD, &key, 0, value);
     else
         warn_of_unsaved_offsets(s, g);
 }
@@ -104,7 +104,8 @@ enum err saved_offsets_replay(struct groups *gs, const struct proto_record *row,
     }
     const struct OffsetCommitKey commit_key = {
         .group = k.group, .topic = saved_name(&k.topic_id), .partition = k.partition};
-    const struct OffsetCommitValue commit = {.offset = v.offset, .metadata = v.metadata};
+    const struct OffsetCommitValue commit = {
+        .offset = v.offset, .metadata = v.metadata, .expire_timestamp = v.pending_offset};
 
     offsets_replay(gs->saved, -1, &commit_key, value.p ? &commit : NULL);
     struct group *saved = group_find(gs->saved, k.group);
@@ -173,6 +174,7 @@ struct undeletion {
     struct step_request *request;
     size_t bytes; /* of the records so far */
     VECTOR(struct UndeleteOffsetsResponse_BusyGroup) busy_groups;
+    VECTOR(struct UndeleteOffsetsResponse_PendingOffset) pending;
 };
 
 /* Returns true if the group `g`, which is NULL if it has expired, has yet to get this saved offset. */
@@ -219,6 +221,9 @@ static void undelete_for_group(struct step *s, struct undeletion *u, const struc
     map_each (const struct committed, saved, &t->partitions) {
         const int32_t partition = committed_partition(saved);
 
+        if (saved->expire_ms >= 0)
+            *vector_add(a, &u->pending) = (struct UndeleteOffsetsResponse_PendingOffset){
+                .group_id = arena_copy(a, t->group->id), .partition = partition, .offset = saved->expire_ms};
         if (!lacks_offset(u, g, saved))
             continue;
         if (g && !g->type->is_empty(g))
@@ -255,6 +260,8 @@ void saved_offsets_undelete(struct step *s, struct step_request *r)
     each_in_ring(t, find_saved_topic(s->gs, in->deleted_id)) undelete_for_group(s, &u, t);
     out->busy_groups.v = u.busy_groups.v;
     out->busy_groups.n = u.busy_groups.n;
+    out->pending_offsets.v = u.pending.v;
+    out->pending_offsets.n = u.pending.n;
     share_undelete_offsets(s, r);
     group_respond_committed(s, r);
 }

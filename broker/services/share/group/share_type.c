@@ -58,7 +58,9 @@ static void remember_deleted_topics(struct step *s, struct slice group, struct a
         const struct uuid id = assignment_next_topic(&initialized).v[0].topic_id;
 
         if (!group_topic_by_id(s->gs, id))
-            saved_offsets_record(s, group_find(s->gs, group), id, 0, -1, SLICE(""));
+            saved_offsets_record(
+                s, group_find(s->gs, group), id, 0,
+                &(struct SavedOffsetValue){.offset = -1, .metadata = SLICE(""), .pending_offset = -1});
     }
 }
 

@@ -93,6 +93,18 @@ static const struct image_deleted_topic *topic_of(const struct kept_dir *d, cons
     return image_deleted_topic_by_prefix(owner_of(d)->image, slice_of(log->parsed.topic_id, KEPT_ID_BYTES));
 }
 
+/* Returns true if the controller should long have forgotten the topic. A controller that has run Kafka or an
+ * older release meanwhile may lack the topic's entry, and so never tells the brokers to forget it. */
+static bool is_overdue(const struct serving_loop *owner, const struct image_deleted_topic *topic)
+{
+    enum { MARGIN_MS = 10 * 60 * 1000 }; /* for clocks that differ, and for a time without a controller */
+    const int64_t age_ms = io_wall_ms(owner->node->io) - topic->deleted_ms;
+
+    if (deleted_topic_successor(owner->image, topic))
+        return false;
+    return age_ms > MARGIN_MS && age_ms - MARGIN_MS > config_int(owner->config, C_deleted_topic_retention_ms);
+}
+
 /* ---- a check begins ---- */
 
 /* Has a check begin in `ms` milliseconds. During a check this does nothing, because end_check() schedules the
@@ -211,7 +223,8 @@ static void choose_logs(struct msg *call)
         return;
     }
     each_value (log, d->fresh->logs) {
-        const bool is_remembered = topic_of(d, log) != NULL;
+        const struct image_deleted_topic *topic = topic_of(d, log);
+        const bool is_remembered = topic && !is_overdue(owner, topic);
 
         log->is_due = d->is_short || (!is_remembered && is_image_current);
         has_due |= log->is_due;

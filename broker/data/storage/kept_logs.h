@@ -3,7 +3,8 @@
  * (log/dir/kept.h), and loading.c takes it back. metadata/decide/undelete.c tells the whole story.
  *
  * 1. A log is kept for as long as the metadata remembers its topic (metadata/kinds/deleted_topics.h). So
- *    the controller decides when a topic expires or is purged, also for a broker that is down.
+ *    the controller decides when a topic expires or is purged, also for a broker that is down. Only if the controller
+ *    is ten minutes late does a broker act on its own clock.
  * 2. Kept logs count as free space. All kept logs of a disk are removed when the space that is really free
  *    falls below twice the disk's last space (last_space.h), and so before any write is refused.
  * 3. A kept log is whole. It loses its name, durably, before any of its files is removed.

@@ -100,6 +100,28 @@ TEST(deleted_topics, directory_is_kept_until_the_topic_expires)
     three_nodes_drop(&w);
 }
 
+/* A broker removes a kept log by its own clock if no controller tells it to, as when the controller has lost the topic's entry. */
+TEST(deleted_topics, directory_is_removed_without_the_controller)
+{
+    struct three_nodes w;
+
+    three_nodes_init(&w, 1);
+    create_topic_and_kill(&w);
+    delete_topic(&w);
+    CHECK_EQ(segments_after_start(&w), 1);
+    for (int i = 0; i < DOWN; i++)
+        weir_node_crash(w.v[i], SIM_PROCESS);
+    sim_wall_jump(w.sim, DOWN + 1, 65 * 60000);
+    three_nodes_run(&w, 5000);
+    CHECK_EQ(count_segments(&w), 1);
+    sim_wall_jump(w.sim, DOWN + 1, 10 * 60000);
+    three_nodes_run(&w, 5000);
+    CHECK_EQ(count_segments(&w), 0);
+    for (int i = 0; i < DOWN; i++)
+        start_node(&w, i);
+    three_nodes_drop(&w);
+}
+
 /* The next start finds the deletion in the log again, and leaves the new topic with the same name alone. */
 TEST(deleted_topics, new_topic_with_the_same_name_is_kept)
 {

@@ -290,6 +290,40 @@ static struct api_error emit_partition(struct undeletion *u, const struct record
 
 /* ---- BEGIN ---- */
 
+static int64_t min_isr_of_entry(const struct undeletion *u)
+{
+    struct slice text = topic_setting(u->tip, u->o->rules, SLICE(""), SETTING_MIN_ISR);
+    int64_t min_isr;
+
+    each (r, u->records)
+        if (r->type == RECORD_CONFIG && slice_is(r->config.name, SETTING_MIN_ISR))
+            text = r->config.value;
+    return slice_int(slice_trim(text), 1, INT32_MAX, &min_isr) ? min_isr : 1;
+}
+
+/* A partition with too few running replicas commits nothing, so the topic would stay closed. That is still the
+ * safest place for its records. But a topic that works must not be replaced by it. */
+static struct api_error check_can_open(const struct undeletion *u)
+{
+    const int64_t min_isr = min_isr_of_entry(u);
+
+    each (r, u->records) {
+        int n_running = 0;
+
+        if (r->type != RECORD_PARTITION)
+            continue;
+        each_value (id, r->partition.replicas)
+            n_running += broker_is_active(u->tip, id);
+        if (n_running > 0 && n_running < min(min_isr, r->partition.replicas.n))
+            return api_error(
+                u->o, E_REPLICA_NOT_AVAILABLE,
+                "Partition %d has fewer running replicas than min.insync.replicas, so the topic "
+                "couldn't open. Start the brokers that are down, or use --as in place of --replace.",
+                r->partition.index);
+    }
+    return API_OK;
+}
+
 static struct api_error check_wanted_name(const struct undeletion *u)
 {
     if (!u->replaced)
@@ -297,7 +331,9 @@ static struct api_error check_wanted_name(const struct undeletion *u)
     if (!u->o->rules->delete_topics)
         return api_error(u->o, E_TOPIC_DELETION_DISABLED,
                          "No topic can be replaced, because delete.topic.enable is false.");
-    return check_deletion_protection(u->tip, u->o, u->replaced);
+    const struct api_error e = check_deletion_protection(u->tip, u->o, u->replaced);
+
+    return e.err ? e : check_can_open(u);
 }
 
 static struct api_error check_undeletion(struct undeletion *u)
@@ -307,7 +343,8 @@ static struct api_error check_undeletion(struct undeletion *u)
 
     if (!read_entry(u))
         return api_error(o, E_INVALID_REQUEST, "The deleted topic's metadata can't be read.");
-    if (topic_is_internal(u->deleted->name) || topic_is_internal(in->name))
+    if (topic_is_internal(u->deleted->name) || topic_is_internal(in->name) ||
+        slice_is(in->name, METADATA_TOPIC))
         return api_error(o, E_INVALID_TOPIC_EXCEPTION, "An internal topic can't be undeleted or replaced.");
     const struct api_error e = check_wanted_name(u);
 

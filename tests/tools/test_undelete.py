@@ -1,9 +1,10 @@
 """`weir topics undelete`, `deleted` and `purge`, against real nodes."""
 import os
 import shutil
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from confluent_kafka import TopicPartition
+from confluent_kafka import KafkaException, TopicPartition
 
 from harness import clients
 from harness.cluster import Cluster
@@ -216,6 +217,56 @@ def test_an_open_transaction_is_aborted_and_listed(node):
     assert (aborted["partition"], aborted["first_offset"], aborted["transactional_id"]) == (1, first_offset, "billing")
     stored |= write(node, "orders", 1)
     assert read(node, "orders") == stored
+
+
+def test_no_half_of_a_transaction_commits_in_a_partition(node):
+    """The producer of the aborted first half is fenced, so it can't write and commit the second half."""
+    clients.create_topic(node, "orders")
+    producer = clients.producer(node, {"transactional.id": "billing"})
+    producer.init_transactions(LIMIT)
+    producer.begin_transaction()
+    write(node, "orders", 1, partitions=[0], producer=producer)
+    delete(node, "orders")
+    node.weir("topics undelete", "orders")
+    with pytest.raises((KafkaException, SystemError)):  # the client raises a fatal error from its callback
+        producer.produce("orders", b"second half")
+        producer.commit_transaction(LIMIT)
+    assert read(node, "orders") == {}
+
+
+def test_an_offset_of_an_open_transaction_is_printed(node):
+    """Nobody knows whether that transaction has committed, so the operator has to choose."""
+    clients.create_topic(node, "orders")
+    write(node, "orders", 10, partitions=[0])
+    producer = clients.producer(node, {"transactional.id": "billing"})
+    producer.init_transactions(LIMIT)
+    producer.begin_transaction()
+    producer.send_offsets_to_transaction([TopicPartition("orders", 0, 6)], clients.consumer(node).consumer_group_metadata(), LIMIT)
+    delete(node, "orders")
+    assert "group test was committing offset 6 of partition 0" in node.weir("topics undelete", "orders").stderr
+
+
+def test_a_topic_that_cant_open_replaces_none(orders):
+    """With fewer running replicas than min.insync.replicas, --replace is refused. --as waits, and its advice works."""
+    orders.weir("topics alter", "orders", "--config", "min.insync.replicas=3")
+    delete(orders, "orders")
+    clients.create_topic(orders, "orders", 1, 3)
+    orders.node(3).stop()
+    assert "couldn't open" in orders.weir("topics undelete", "orders", "--replace", code=1).stderr
+
+    with ThreadPoolExecutor() as pool:
+        command = pool.submit(orders.weir, "topics undelete", "orders", "--as", "older")
+        until("the topic exists", lambda: "older" in clients.topics(orders))
+        orders.weir("topics alter", "older", "--config", "min.insync.replicas=2")
+        command.result()
+    assert read(orders, "older") == orders.stored
+
+
+def test_the_name_of_the_metadata_log_is_refused(node):
+    """The controller would assert that no topic has that name."""
+    clients.create_topic(node, "orders")
+    delete(node, "orders")
+    assert "internal topic" in node.weir("topics undelete", "orders", "--as", "__cluster_metadata", code=1).stderr
 
 
 def test_a_purged_topic_leaves_no_files(orders):

@@ -27,6 +27,7 @@ enum {
     ALL_LOGS_PATIENCE_MS = 5000,  /* how long the command waits for the log of each running replica */
     LEADERS_PATIENCE_MS = 300000, /* how long it waits while no further partition gets ready */
     WITNESS_PATIENCE_MS = 15000,  /* how long --accept-loss lets an election wait for a broker that is down */
+    NOTICE_MS = 10000,            /* after so long without progress, the command says what it waits for */
     RETRY_MS = 100,
     PARTITIONS_PER_REQUEST = 500
 };
@@ -223,10 +224,10 @@ static void check_partition(struct undeletion *u, const struct RestoreRecordsReq
 
 static const char *obstacle_text(struct tool *t, enum err err)
 {
-    if (err == E_NOT_ENOUGH_REPLICAS)
-        return "has fewer replicas in sync than min.insync.replicas";
-    if (err == E_REQUEST_TIMED_OUT)
-        return "waits until min.insync.replicas replicas have its records";
+    if (err == E_NOT_ENOUGH_REPLICAS || err == E_REQUEST_TIMED_OUT)
+        return "waits until min.insync.replicas replicas have its records; if their brokers are down, start "
+               "them "
+               "or lower that setting of the topic";
     if (err == E_KAFKA_STORAGE_ERROR)
         return "has a damaged or offline log; if no replica can repair it, `weir scrub --skip` gives up the "
                "damaged records";
@@ -331,6 +332,7 @@ static bool prepare_partitions(struct undeletion *u)
 {
     struct tool *t = u->t;
     int64_t progress_at = session_now(t);
+    bool has_told = false;
 
     for (;;) {
         const int32_t n_ready = u->n_ready;
@@ -355,6 +357,11 @@ static bool prepare_partitions(struct undeletion *u)
                       "command again",
                       u->obstacle, STR(u->name));
             break;
+        }
+        if (!has_told && session_now(t) - progress_at >= NOTICE_MS * NS_PER_MS) {
+            screen_progress_end(t);
+            tool_warn(t, "%s", u->obstacle);
+            has_told = true;
         }
         screen_progress(t, "%d of %d partitions are ready; %s", u->n_ready, u->n_partitions, u->obstacle);
         session_pause(t, RETRY_MS);

@@ -74,6 +74,15 @@ static enum err append_batches(struct partitions *ps, struct partition *p, struc
     return partition_append(ps, p, &a);
 }
 
+/* Returns the epoch of the marker that aborts the producer's transaction. After an undeletion the producer may
+ * still run. A higher epoch fences it, or else it could commit the second half of its transaction here. */
+static int16_t epoch_of_abort(const struct producer *row)
+{
+    const bool may_run = !(row->id & RESTORED_PRODUCER);
+
+    return may_run && row->epoch < INT16_MAX ? (int16_t)(row->epoch + 1) : row->epoch;
+}
+
 /* Appends an abort marker for up to STEP_MARKERS transactions that were open at the restore point. No
  * coordinator knows these transactions, so they would block read_committed consumers for ever. */
 static enum err abort_open_transactions(struct partitions *ps, struct partition *p)
@@ -87,7 +96,7 @@ static enum err abort_open_transactions(struct partitions *ps, struct partition 
         if (row->txn_first < 0)
             continue;
         marker_build(&(struct marker){.producer_id = row->id,
-                                      .producer_epoch = row->epoch,
+                                      .producer_epoch = epoch_of_abort(row),
                                       .coordinator_epoch = max(row->coordinator_epoch, 0)},
                      io_wall_ms(ps->io), &markers);
         n++;

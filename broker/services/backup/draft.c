@@ -351,7 +351,10 @@ static enum err find_base(struct draft *d, struct bucket_call *c, const struct i
             return err;
     }
     /* The next point must get a higher number than all earlier points, even those that the listing has left
-     * out. Otherwise the next point would expire first. */
+     * out, and those whose receipt may still appear. Otherwise the next point would expire first. */
+    each (unconfirmed, points.unconfirmed)
+        if (point_number(unconfirmed) > point_number(&d->newest))
+            d->newest = *unconfirmed;
     if (point_number(&points.last_receipt) > point_number(&d->newest))
         d->newest = points.last_receipt;
 

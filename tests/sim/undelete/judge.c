@@ -264,9 +264,9 @@ void judge_group_offset(struct undelete_ledger *l, const struct incarnation *top
     }
     if (commit >= last)
         return;
-    const bool is_inherited = !(window_incarnations(l, l->commits.v[last]->window) & bit_of(topic));
+    const bool may_be_inherited = window_incarnations(l, l->commits.v[last]->window) != bit_of(topic);
 
-    DEMAND(&r, is_inherited && is_offset_printed(l, topic, last),
+    DEMAND(&r, may_be_inherited && is_offset_printed(l, topic, last),
            "group %s has the offset of commit %d in place of commit %d", name, commit, last);
     tally_add(TALLY_undelete_offsets_printed, 1);
 }

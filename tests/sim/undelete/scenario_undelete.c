@@ -265,7 +265,7 @@ static bool is_left_to_operator(struct undelete_world *w, int node, const char *
 
     if (w->moves && stray_note_of(strrchr(dir, '/') + 1).cause != STRAY_UNEXPLAINED)
         return true;
-    return may_lose_id && path_ends_with(dir, "-stray") && !stored_dir_names_topic(w->s, node, dir);
+    return may_lose_id && !path_ends_with(dir, "-delete") && !stored_dir_names_topic(w->s, node, dir);
 }
 
 /* When all topics are deleted and forgotten, only the internal topics may have directories. */

@@ -319,6 +319,9 @@ def test_a_restore_opens_no_topic_that_another_tool_still_fills(start_cluster, b
     on_terminal(new, "restore", before_agreeing=lambda: create(b"deleted", stage=0))
     assert numbers(new, "kept") == [0, 1, 2]
     assert "restore.point=" in new.weir("configs --describe --topic deleted").stdout
+    # A protection doesn't hold for a topic that is being restored, so the command asks.
+    new.weir("configs --alter --broker-defaults --add-config deletion.protection.enable=true")
+    assert "deleted: an unknown number of records" in on_terminal(new, "topics delete deleted", typed="n\n", code=1)
     new.weir("restore --yes --topic deleted")
     assert numbers(new, "deleted") == [0, 1, 2]
 

@@ -12,6 +12,7 @@ from harness.node import SEVERAL_LOOPS
 from harness.ports import free_port
 from harness.wait import LIMIT, until
 from real.monitored import add_tls_listeners
+from tools.support import on_terminal
 
 QUICK = ["remote.log.manager.task.interval.ms=100", "log.retention.check.interval.ms=100", SEVERAL_LOOPS]
 TIERED = {"remote.storage.enable": "true", "local.retention.bytes": "1", "retention.ms": "-1", "segment.bytes": str(2 << 20)}
@@ -158,3 +159,12 @@ def test_users_take_turns(start_cluster, bucket):
     assert producer.flush(LIMIT) == 0
     until("bob's record is tiered", lambda: offsets(cluster, "latest-tiered") == [0])
     assert count_packs() < partitions - 5
+
+
+def test_turning_tiering_off_asks_at_a_terminal(start_cluster):
+    cluster = start_cluster(*QUICK, nodes=1)
+    fill(cluster)
+    alter = "configs --alter --topic t --add-config remote.log.delete.on.disable=true"
+    assert "only in the bucket" in on_terminal(cluster, alter + ",remote.storage.enable=false", columns=200, typed="n\n", code=1)
+    assert "Go on?" not in on_terminal(cluster, alter)
+    check_all_records(cluster)

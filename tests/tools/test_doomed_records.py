@@ -7,7 +7,8 @@ import pytest
 from confluent_kafka import TopicPartition
 
 from harness import clients
-from harness.node import WEIR
+from harness.disks import Tmpfs
+from harness.node import WEIR, Node
 from harness.wait import LIMIT
 from tools import support
 from tools.support import on_terminal
@@ -115,3 +116,63 @@ def test_a_protected_topic_says_how_to_lift_the_protection(node):
     advice = re.search(r"run `weir (.*)`", node.weir("topics delete t", code=1).stderr)[1]
     node.weir(advice)
     node.weir("topics delete t")
+
+
+def test_a_deletion_by_a_pattern_says_which_topics_go_and_which_stay(node):
+    def create_all():
+        for topic in ("a1", "a3"):
+            clients.create_topic(node, topic)
+
+    create_all()
+    clients.create_topic(node, "a2", config={"deletion.protection.enable": "true"})
+    delete = "topics --delete --topic a."
+    for shown in (declined(node, delete), " ".join(node.weir(delete, "--dry-run").stdout.split())):
+        assert "Protected, and so not deleted: a2 To be deleted: a1, a3 2 topics will be deleted" in shown
+    shown = on_terminal(node, delete, typed="y\n", code=1)
+    assert '"a2" was not deleted' in shown and "2 other topics were deleted: a1, a3" in shown and "undelete NAME" in shown
+    create_all()
+    assert "2 other topics were deleted: a1, a3" in node.weir(delete, code=1).stderr
+    assert set(clients.topics(node)) == {"a2"}
+
+
+def test_figures_that_lack_a_partition_say_so(cluster):
+    clients.create_topic(cluster, "t1", assignment=[[1], [3]])
+    clients.create_topic(cluster, "t2", assignment=[[3]])
+    producer = clients.producer(cluster)
+    producer.produce("t1", bytes(1000), partition=0)
+    assert producer.flush(LIMIT) == 0
+    cluster.node(3).stop()
+    shown = declined(cluster.node(1), "topics --delete --topic t.")
+    assert re.search(r"t1: at least 1 record, at least 1\.\d KB\. Partitions", shown)
+    assert "t2: an unknown number of records, an unknown size." in shown
+    assert re.search(r"In all, at least 1\.\d KB in 2 topics", shown)
+
+
+def test_compaction_asks(orders):
+    assert "newest record of each key" in declined(orders, "configs --alter --topic orders --add-config cleanup.policy=compact")
+    orders.weir("configs --alter --topic orders --add-config cleanup.policy=compact")
+    assert QUESTION not in on_terminal(orders, "topics alter orders --config cleanup.policy=compact,delete")
+
+
+def test_a_deletion_that_cannot_be_undone_says_so(node):
+    """An earlier topic of the same name was kept."""
+    clients.create_topic(node, "t")
+    node.weir("topics delete t")
+    node.weir("configs --alter --broker-defaults --add-config deleted.topic.retention.ms=0")
+    clients.create_topic(node, "t")
+    assert "can't be undone with `weir topics undelete`" in declined(node, "topics delete t")
+    assert "kept nothing to undelete" in on_terminal(node, "topics delete t --yes")
+
+
+@pytest.mark.root
+def test_a_deletion_warns_if_the_disk_is_too_full_to_keep_the_files(tmp_path):
+    with Tmpfs(tmp_path / "disk", 100) as disk:
+        node = Node(tmp_path / "node", [f"log.dirs={disk.path}/data", f"metadata.log.dir={tmp_path}/metadata"]).start()
+        try:
+            clients.create_topic(node, "t")
+            assert "Don't count on" not in declined(node, "topics delete t")
+            (disk.path / "ballast").write_bytes(bytes(92 << 20))
+            shown = on_terminal(node, "topics delete t", typed="y\n")
+            assert "Don't count on `weir topics undelete`" in shown and "may still" not in shown
+        finally:
+            node.stop()

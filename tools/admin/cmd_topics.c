@@ -1,9 +1,13 @@
 /* `weir topics`: creates, lists, alters and deletes topics. cmd_topics_describe.c describes them. */
 #include "tools/admin/cmd_topics.h"
+#include "base/text/text.h"
 #include "metadata/topic_name.h"
 #include "proto/schema/CreatePartitions.h"
 #include "proto/schema/CreateTopics.h"
 #include "proto/schema/DeleteTopics.h"
+#include "proto/schema/DescribeConfigs.h"
+#include "proto/schema/UndeleteTopic.h"
+#include "proto/undelete_codes.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/cli/settings.h"
@@ -350,41 +354,171 @@ static void topics_alter(struct tool *t)
 
 /* ---- --delete ---- */
 
-static bool confirm_and_delete(struct tool *t, const struct topics *topics)
+#define PROTECTION "deletion.protection.enable"
+
+struct names {
+    VECTOR(struct slice);
+};
+
+/* Returns the names with commas between them. */
+static const char *text_of_names(struct tool *t, const struct names *names)
+{
+    struct bytes text = {.heap = t->heap};
+
+    each (name, *names)
+        bytes_printf(&text, "%s%.*s", name == names->v ? "" : ", ", STR(*name));
+    const char *copy = arena_str(&t->arena, bytes_slice(&text));
+
+    bytes_drop(&text);
+    return copy;
+}
+
+/* Returns true if the controller is sure to refuse the topic's deletion. The controller makes exceptions for
+ * weir's own topics, and for a topic that is being restored (metadata/decide/delete.c). */
+static bool is_protected(const struct DescribeConfigsResponse_DescribeConfigsResult *topic)
+{
+    bool has_protection = false;
+
+    if (slice_starts_with(topic->resource_name, "weir-check-") ||
+        slice_starts_with(topic->resource_name, "_weir-sql-"))
+        return false;
+    each (setting, topic->configs) {
+        if (slice_is(setting->name, "restore.point") && setting->value.len > 0)
+            return false;
+        has_protection |= slice_is(setting->name, PROTECTION) && slice_is_true(setting->value);
+    }
+    return has_protection;
+}
+
+/* Returns the protected ones of the topics, sorted. A topic whose settings can't be read isn't among them. */
+static struct names find_protected(struct tool *t, const struct topics *topics)
+{
+    struct DescribeConfigsRequest *in = session_request(t, API_DescribeConfigs);
+    struct slice keys[] = {SLICE(PROTECTION), SLICE("restore.point")};
+    struct names found = {0};
+
+    PROTO_ARRAY_NEW(&t->arena, DescribeConfigsRequest_DescribeConfigsResource, in->resources, topics->n);
+    for (int i = 0; i < topics->n; i++)
+        in->resources.v[i] = (typeof(*in->resources.v)){SETTING_TOPIC, topics->names[i], {keys, 2}};
+    const struct client_call *call = session_try(t, client_any(), API_DescribeConfigs, in);
+
+    if (call->err)
+        return found;
+    each (topic, ((const struct DescribeConfigsResponse *)call->out)->results)
+        if (is_protected(topic))
+            *vector_add(&t->arena, &found) = topic->resource_name;
+    if (found.n > 0)
+        qsort(found.v, (size_t)found.n, sizeof(*found.v), slice_order);
+    return found;
+}
+
+static bool has_name(const struct names *sorted, struct slice name)
+{
+    return sorted->n > 0 && bsearch(&name, sorted->v, (size_t)sorted->n, sizeof(name), slice_order);
+}
+
+/* Returns true if a person will read what the deletion would do, before anything is deleted. */
+static bool is_previewed(const struct tool *t)
+{
+    return flag_given(&t->flags, "dry-run") || (screen_is_terminal(t) && !flag_given(&t->flags, "yes"));
+}
+
+static bool confirm_deletion(struct tool *t, const struct names *doomed, const struct names *spared)
+{
+    if (spared->n > 0)
+        screen_print_wrapped(
+            t, arena_printf(&t->arena, "Protected, and so not deleted: %s", text_of_names(t, spared)));
+    if (doomed->n == 1)
+        return screen_confirm(t, CONFIRM_AT_TERMINAL, "1 topic will be deleted with all records: %.*s",
+                              STR(doomed->v[0]));
+    /* The question has no room for many names. */
+    if (is_previewed(t))
+        screen_print_wrapped(t, arena_printf(&t->arena, "To be deleted: %s", text_of_names(t, doomed)));
+    return screen_confirm(t, CONFIRM_AT_TERMINAL, "%d topics will be deleted with all records.", doomed->n);
+}
+
+/* Returns the topics that were deleted, sorted, after printing an error for each of the others. */
+static struct names send_deletion(struct tool *t, const struct names *doomed)
 {
     struct DeleteTopicsRequest *in = session_request(t, API_DeleteTopics);
+    struct names deleted = {0};
 
-    doomed_show_topics(t, topics->names, topics->n);
-    if (!screen_confirm(t, CONFIRM_AT_TERMINAL, "%d topic%s will be deleted with all records: %.*s%s",
-                        topics->n, topics->n == 1 ? "" : "s", STR(topics->names[0]),
-                        topics->n > 1 ? " …" : ""))
-        return false;
     in->timeout_ms = TIMEOUT_MS;
-    PROTO_ARRAY_NEW(&t->arena, DeleteTopicsRequest_DeleteTopicState, in->topics, topics->n);
-    for (int i = 0; i < topics->n; i++)
-        in->topics.v[i].name = topics->names[i];
+    PROTO_ARRAY_NEW(&t->arena, DeleteTopicsRequest_DeleteTopicState, in->topics, doomed->n);
+    for (int i = 0; i < doomed->n; i++)
+        in->topics.v[i].name = doomed->v[i];
     const struct DeleteTopicsResponse *out = session_send(t, client_any(), API_DeleteTopics, in);
     if (!out)
-        return false;
-    each (result, out->responses)
+        return deleted;
+    each (result, out->responses) {
         if (result->error_code)
             tool_fail(t, "topic \"%.*s\" was not deleted: %s", STR(result->name),
                       tool_error_text(t, result->error_code, result->error_message));
-    return !t->ended;
+        else
+            *vector_add(&t->arena, &deleted) = result->name;
+    }
+    if (deleted.n > 0)
+        qsort(deleted.v, (size_t)deleted.n, sizeof(*deleted.v), slice_order);
+    return deleted;
+}
+
+/* Says whether the cluster has kept the deleted topics. Says nothing if the cluster doesn't tell this user. */
+static void print_way_back(struct tool *t, const struct MetadataResponse *before, const struct names *deleted)
+{
+    const struct UndeleteTopicRequest in = {.action = UNDELETE_DESCRIBE,
+                                            .name = deleted->n == 1 ? deleted->v[0] : SLICE_NULL};
+    const struct client_call *call = session_try(t, client_any(), API_UndeleteTopic, &in);
+    const struct UndeleteTopicResponse *kept = call->out;
+    bool is_any_kept = false;
+
+    if (call->err || kept->error_code)
+        return;
+    /* An earlier topic may have had the same name, so the ids must agree. */
+    each (topic, before->topics)
+        if (has_name(deleted, topic->name))
+            each (entry, kept->topics)
+                is_any_kept |= uuid_eq(entry->topic_id, topic->topic_id);
+    if (is_any_kept)
+        rows_printf(&t->rows, "If that was a mistake, `weir topics undelete %.*s` may still bring it back.\n",
+                    STR(deleted->n == 1 ? deleted->v[0] : SLICE("NAME")));
+    else
+        rows_printf(&t->rows, "The cluster has kept nothing to undelete; see deleted.topic.retention.ms.\n");
 }
 
 static void topics_delete(struct tool *t)
 {
+    struct names doomed = {0}, spared = {0}, deleted = {0};
     struct topics topics;
 
-    if (!topics_find(t, &topics) || (topics.n && !confirm_and_delete(t, &topics)))
+    if (!topics_find(t, &topics))
         return;
-    row_begin(&t->rows, NULL);
-    row_int(&t->rows, "deleted", topics.n);
-    row_end(&t->rows);
-    if (topics.n > 0 && screen_is_terminal(t))
-        rows_printf(&t->rows, "If that was a mistake, `weir topics undelete %.*s` may still bring it back.\n",
-                    STR(topics.n == 1 ? topics.names[0] : SLICE("NAME")));
+    /* A topic that the preview calls protected stays out of the request, in case it loses its protection. */
+    if (topics.n > 0 && is_previewed(t))
+        spared = find_protected(t, &topics);
+    for (int i = 0; i < topics.n; i++)
+        if (!has_name(&spared, topics.names[i]))
+            *vector_add(&t->arena, &doomed) = topics.names[i];
+    const bool is_final = doomed_show_topics(t, doomed.v, doomed.n);
+
+    if (doomed.n > 0 && !confirm_deletion(t, &doomed, &spared))
+        return;
+    if (doomed.n > 0)
+        deleted = send_deletion(t, &doomed);
+    each_value (name, spared)
+        tool_fail(t,
+                  "topic \"%.*s\" was not deleted, because it is protected. To lift the protection, run "
+                  "`weir configs --alter --topic %.*s --add-config " PROTECTION "=false`.",
+                  STR(name), STR(name));
+    if (t->ended && deleted.n > 0 && !t->as_script)
+        tool_warn(t, "%d other topic%s deleted: %s", deleted.n, deleted.n == 1 ? " was" : "s were",
+                  text_of_names(t, &deleted));
+    if (!t->ended) {
+        row_begin(&t->rows, NULL);
+        row_int(&t->rows, "deleted", deleted.n);
+        row_end(&t->rows);
+    }
+    if (deleted.n > 0 && !is_final && screen_is_terminal(t))
+        print_way_back(t, topics.metadata, &deleted);
 }
 
 /* ---- Arguments ---- */

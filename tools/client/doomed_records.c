@@ -41,8 +41,13 @@ struct doomed_topic {
 
 struct doomed_partition {
     struct doomed_topic *topic;
-    int64_t first, end; /* the doomed offsets */
-    int64_t log_bytes;  /* on the leader's disk; -1 if unknown */
+    int64_t first, end;                    /* the doomed offsets */
+    int64_t log_bytes;                     /* on the leader's disk; -1 if unknown */
+    int n_on_full_disks, n_on_other_disks; /* the replicas that the brokers have reported */
+};
+
+struct topic_names {
+    VECTOR(struct slice);
 };
 
 struct doomed {
@@ -52,6 +57,8 @@ struct doomed {
     struct positions positions;          /* sorted */
     struct doomed_partition *partitions; /* one for each position */
     bool lacks_groups;
+    /* The names of the topics that a change of settings harms in ways that aren't measured. */
+    struct topic_names compacted, untiered;
 };
 
 static bool is_wanted(const struct tool *t)
@@ -101,6 +108,14 @@ static void list_partitions(struct doomed *d, const struct positions *chosen)
     }
 }
 
+/* Returns true if the disk is so full that its broker keeps no files of deleted topics (kept_logs.h). */
+static bool is_nearly_full(const struct DescribeLogDirsResponse_DescribeLogDirsResult *dir)
+{
+    const int64_t enough = min(dir->total_bytes / 10, INT64_C(20) * 1000 * 1000 * 1000);
+
+    return dir->usable_bytes >= 0 && dir->usable_bytes < enough;
+}
+
 static void take_sizes(struct doomed *d, int32_t broker, const struct DescribeLogDirsResponse *out)
 {
     each (dir, out->results)
@@ -108,8 +123,12 @@ static void take_sizes(struct doomed *d, int32_t broker, const struct DescribeLo
             each (log, topic->partitions) {
                 struct doomed_partition *p = find_partition(d, topic->name, log->partition_index);
 
-                if (p && d->positions.v[p - d->partitions].leader == broker && !log->is_future_key)
+                if (!p || log->is_future_key)
+                    continue;
+                if (d->positions.v[p - d->partitions].leader == broker)
                     p->log_bytes = log->partition_size;
+                p->n_on_full_disks += is_nearly_full(dir);
+                p->n_on_other_disks += !is_nearly_full(dir);
             }
 }
 
@@ -307,9 +326,27 @@ static int compare_harm(const void *a, const void *b)
     return (x->bytes < y->bytes) - (x->bytes > y->bytes) ?: slice_cmp(x->name, y->name);
 }
 
-static const char *text_of_estimate(struct arena *a, double bytes)
+/* `is_partial` says that there are more bytes, which couldn't be measured. */
+static const char *text_of_estimate(struct arena *a, double bytes, bool is_partial)
 {
-    return text_of_bytes(a, (int64_t)fmin(bytes + 0.5, (double)(INT64_MAX / 2)));
+    const char *text = text_of_bytes(a, (int64_t)fmin(bytes + 0.5, (double)(INT64_MAX / 2)));
+
+    if (!is_partial)
+        return text;
+    return bytes > 0 ? arena_printf(a, "at least %s", text) : "an unknown size";
+}
+
+static bool is_size_partial(const struct doomed_topic *topic)
+{
+    return topic->lacks_size || topic->n_unmeasured > 0;
+}
+
+static const char *text_of_records(struct arena *a, const struct doomed_topic *topic)
+{
+    if (topic->n_unmeasured > 0 && topic->records == 0)
+        return "an unknown number of records";
+    return arena_printf(a, "%s%.0f record%s", topic->n_unmeasured > 0 ? "at least " : "", topic->records,
+                        topic->records == 1 ? "" : "s");
 }
 
 static const char *describe_groups(const struct doomed *d, struct doomed_topic *topic)
@@ -318,7 +355,7 @@ static const char *describe_groups(const struct doomed *d, struct doomed_topic *
     const int n = topic->groups.n;
 
     if (n == 0)
-        return topic->records > 0 && !d->lacks_groups ? " No group waits for them." : "";
+        return topic->n_unmeasured == 0 && !d->lacks_groups ? " No group waits for them." : "";
     qsort(topic->groups.v, (size_t)n, sizeof(*topic->groups.v), compare_unread);
     const char *text = arena_printf(a, " %d %s read them:", n, n == 1 ? "group hasn't" : "groups haven't");
     for (int i = 0; i < min(n, GROUPS_SHOWN); i++)
@@ -330,15 +367,14 @@ static const char *describe_groups(const struct doomed *d, struct doomed_topic *
 static void print_topic(const struct doomed *d, struct doomed_topic *topic)
 {
     struct arena *a = session_arena(d->t);
-    const char *size = topic->lacks_size ? "an unknown size" : text_of_estimate(a, topic->bytes);
+    const char *size = text_of_estimate(a, topic->bytes, is_size_partial(topic));
     const char *unmeasured = "";
 
     if (topic->n_unmeasured > 0)
         unmeasured = arena_printf(a, " Partitions that couldn't be measured: %d.", topic->n_unmeasured);
     screen_print_item(d->t, 2, "-",
-                      arena_printf(a, "%.*s: %.0f record%s, %s.%s%s", STR(topic->name), topic->records,
-                                   topic->records == 1 ? "" : "s", size, describe_groups(d, topic),
-                                   unmeasured));
+                      arena_printf(a, "%.*s: %s, %s.%s%s", STR(topic->name), text_of_records(a, topic), size,
+                                   describe_groups(d, topic), unmeasured));
 }
 
 /* Measures and prints what is doomed in d->topics. Returns false, and prints nothing, if that is nothing. */
@@ -346,6 +382,7 @@ static bool show(struct doomed *d, const char *heading)
 {
     int n_harmed = 0, n_awaited = 0;
     double bytes = 0;
+    bool is_partial = false;
 
     measure(d);
     read_groups(d);
@@ -358,11 +395,12 @@ static bool show(struct doomed *d, const char *heading)
         if (n_harmed++ < TOPICS_SHOWN)
             print_topic(d, topic);
         bytes += topic->bytes;
+        is_partial |= is_size_partial(topic);
         n_awaited += topic->groups.n > 0;
     }
     if (n_harmed > 1)
-        rows_printf(&d->t->rows, "In all, %s of %d topics. Topics with unread records: %d.\n",
-                    text_of_estimate(session_arena(d->t), bytes), n_harmed, n_awaited);
+        rows_printf(&d->t->rows, "In all, %s in %d topics. Topics with unread records: %d.\n",
+                    text_of_estimate(session_arena(d->t), bytes, is_partial), n_harmed, n_awaited);
     if (n_harmed > 0 && d->lacks_groups)
         rows_printf(&d->t->rows, "The offsets of some groups couldn't be read.\n");
     return n_harmed > 0;
@@ -372,16 +410,61 @@ static bool show(struct doomed *d, const char *heading)
 
 #define DELETION_HEADING "This destroys about:"
 
-void doomed_show_topics(struct tool *t, const struct slice *names, int n)
+/* Returns true if a broker says that deleted.topic.retention.ms is 0. */
+static bool keeps_no_deleted_topics(const struct doomed *d)
+{
+    struct slice key = SLICE(config_row(C_deleted_topic_retention_ms)->name);
+
+    if (d->metadata->brokers.n == 0)
+        return false;
+    const int32_t broker = d->metadata->brokers.v[0].node_id;
+    struct DescribeConfigsRequest_DescribeConfigsResource resource = {
+        SETTING_BROKER, SLICE(arena_printf(session_arena(d->t), "%d", broker)), {&key, 1}};
+    const struct client_call *call =
+        session_try(d->t, client_node(broker), API_DescribeConfigs,
+                    &(struct DescribeConfigsRequest){.resources = {&resource, 1}});
+
+    if (call->err)
+        return false;
+    each (result, ((const struct DescribeConfigsResponse *)call->out)->results)
+        each (setting, result->configs)
+            if (slice_eq(setting->name, key))
+                return slice_is(setting->value, "0");
+    return false;
+}
+
+/* Warns, and returns true, if the brokers won't keep all files for an undeletion. */
+static bool warn_if_final(const struct doomed *d)
+{
+    int n_unkept = 0;
+
+    if (keeps_no_deleted_topics(d)) {
+        screen_print_wrapped(d->t, "This can't be undone with `weir topics undelete`, because "
+                                   "deleted.topic.retention.ms is 0.");
+        return true;
+    }
+    for (int i = 0; i < d->positions.n; i++)
+        n_unkept += d->partitions[i].n_on_full_disks > 0 && d->partitions[i].n_on_other_disks == 0;
+    if (n_unkept > 0)
+        screen_print_wrapped(d->t,
+                             arena_printf(session_arena(d->t),
+                                          "Don't count on `weir topics undelete`: nearly full disks keep "
+                                          "no deleted files. Partitions that are only on such disks: %d.",
+                                          n_unkept));
+    return n_unkept > 0;
+}
+
+bool doomed_show_topics(struct tool *t, const struct slice *names, int n)
 {
     struct doomed d = {.t = t};
 
     if (n == 0 || !is_wanted(t) || !(d.metadata = try_metadata(t)))
-        return;
+        return false;
     for (int i = 0; i < n; i++)
         *vector_add(session_arena(t), &d.topics) = (struct doomed_topic){names[i], .kept = {0, NO_LIMIT}};
     list_partitions(&d, NULL);
     (void)show(&d, DELETION_HEADING);
+    return warn_if_final(&d);
 }
 
 void doomed_show_records(struct tool *t, struct positions *before)
@@ -405,12 +488,13 @@ void doomed_show_records(struct tool *t, struct positions *before)
     (void)show(&d, DELETION_HEADING);
 }
 
-/* ---- shorter retentions ---- */
+/* ---- settings that destroy records ---- */
 
 typedef struct DescribeConfigsResponse_DescribeConfigsResourceResult described_setting;
 
-enum { POLICY, TIME, SIZE, LIMITS };
-static const enum config_id LIMIT_IDS[LIMITS] = {T_cleanup_policy, T_retention_ms, T_retention_bytes};
+enum { POLICY, TIME, SIZE, TIERED, DELETES_TIER, LIMITS };
+static const enum config_id LIMIT_IDS[LIMITS] = {T_cleanup_policy, T_retention_ms, T_retention_bytes,
+                                                 T_remote_storage_enable, T_remote_log_delete_on_disable};
 
 /* The sources of DescribeConfigs that a client can change. A lower number overrides a higher one. */
 enum { FROM_TOPIC = 1, FROM_BROKER, FROM_CLUSTER };
@@ -475,9 +559,20 @@ static int64_t parse_limit(struct value value)
     return limit * value.factor;
 }
 
-/* Returns the topic's retention after the changes. */
-static struct retention find_retention(const struct DescribeConfigsResponse_DescribeConfigsResult *topic,
-                                       const struct setting_change *v, int n)
+static bool has_policy(struct value policies, const char *policy)
+{
+    return policies.text.len > 0 && memmem(policies.text.p, policies.text.len, policy, strlen(policy));
+}
+
+/* What a topic's settings say about the records that it keeps. */
+struct keeping {
+    struct retention retention;
+    bool is_compacted, is_tiered, deletes_tier;
+};
+
+/* Returns what the topic keeps after the changes. */
+static struct keeping find_keeping(const struct DescribeConfigsResponse_DescribeConfigsResult *topic,
+                                   const struct setting_change *v, int n)
 {
     struct value values[LIMITS] = {0};
 
@@ -486,10 +581,13 @@ static struct retention find_retention(const struct DescribeConfigsResponse_Desc
             if (slice_is(setting->name, config_row(LIMIT_IDS[i])->name))
                 values[i] = apply_changes(topic->resource_name, setting, LIMIT_IDS[i], v, n);
 
-    const struct slice policy = values[POLICY].text;
-    if (policy.len == 0 || !memmem(policy.p, policy.len, "delete", strlen("delete")))
-        return (struct retention){NO_LIMIT, NO_LIMIT};
-    return (struct retention){parse_limit(values[TIME]), parse_limit(values[SIZE])};
+    struct keeping keeping = {.retention = {NO_LIMIT, NO_LIMIT},
+                              .is_compacted = has_policy(values[POLICY], "compact"),
+                              .is_tiered = slice_is_true(values[TIERED].text),
+                              .deletes_tier = slice_is_true(values[DELETES_TIER].text)};
+    if (has_policy(values[POLICY], "delete"))
+        keeping.retention = (struct retention){parse_limit(values[TIME]), parse_limit(values[SIZE])};
+    return keeping;
 }
 
 static bool concerns_retention(const struct setting_change *c)
@@ -508,8 +606,9 @@ static bool may_concern_topic(struct slice topic, const struct setting_change *v
     return false;
 }
 
-/* Adds the topics to d->topics whose retention the changes shorten. Returns false if that can't be told. */
-static bool find_shortened(struct doomed *d, const struct setting_change *v, int n)
+/* Adds the topics to d->topics whose retention the changes shorten, and fills d->compacted and d->untiered.
+ * Returns false if the topics' settings can't be read. */
+static bool find_harmed(struct doomed *d, const struct setting_change *v, int n)
 {
     struct arena *a = session_arena(d->t);
     VECTOR(struct DescribeConfigsRequest_DescribeConfigsResource) resources = {0};
@@ -527,7 +626,8 @@ static bool find_shortened(struct doomed *d, const struct setting_change *v, int
     if (call->err)
         return false;
     each (topic, ((const struct DescribeConfigsResponse *)call->out)->results) {
-        const struct retention old = find_retention(topic, NULL, 0), new = find_retention(topic, v, n);
+        const struct keeping before = find_keeping(topic, NULL, 0), after = find_keeping(topic, v, n);
+        const struct retention old = before.retention, new = after.retention;
         /* What the old limits doom already isn't the fault of this change. */
         const struct retention kept = {new.ms < old.ms ? new.ms : NO_LIMIT,
                                        new.bytes < old.bytes ? new.bytes : NO_LIMIT};
@@ -536,8 +636,23 @@ static bool find_shortened(struct doomed *d, const struct setting_change *v, int
             return false;
         if (kept.ms != NO_LIMIT || kept.bytes != NO_LIMIT)
             *vector_add(a, &d->topics) = (struct doomed_topic){topic->resource_name, .kept = kept};
+        if (after.is_compacted && !before.is_compacted)
+            *vector_add(a, &d->compacted) = topic->resource_name;
+        if (before.is_tiered && !after.is_tiered && after.deletes_tier)
+            *vector_add(a, &d->untiered) = topic->resource_name;
     }
     return true;
+}
+
+/* Prints the heading and the first few names, unless there are none. */
+static void print_names(struct tool *t, const char *heading, const struct topic_names *names)
+{
+    if (names->n > 0)
+        screen_print_wrapped(t, heading);
+    for (int i = 0; i < min(names->n, TOPICS_SHOWN); i++)
+        screen_print_item(t, 2, "-", arena_str(session_arena(t), names->v[i]));
+    if (names->n > TOPICS_SHOWN)
+        rows_printf(&t->rows, "  and %d more\n", names->n - TOPICS_SHOWN);
 }
 
 bool doomed_show_settings(struct tool *t, const struct setting_change *v, int n)
@@ -550,14 +665,18 @@ bool doomed_show_settings(struct tool *t, const struct setting_change *v, int n)
     if (!may_shorten || !is_wanted(t))
         return false;
     d.metadata = t->to_controllers ? NULL : try_metadata(t);
-    if (!d.metadata || !find_shortened(&d, v, n)) {
+    if (!d.metadata || !find_harmed(&d, v, n)) {
         rows_printf(&t->rows, "The topics' present retention couldn't be read.\n");
         return true;
     }
+    print_names(t, "Compaction soon destroys all but the newest record of each key, in:", &d.compacted);
+    print_names(t, "Turning tiering off destroys all records that are only in the bucket, of:", &d.untiered);
+    const bool has_shown = d.compacted.n > 0 || d.untiered.n > 0;
+
     if (d.topics.n == 0)
-        return false;
+        return has_shown;
     list_partitions(&d, NULL);
-    return show(&d, "The shorter retention soon destroys up to:");
+    return show(&d, "The shorter retention soon destroys up to:") || has_shown;
 }
 
 bool doomed_confirm_settings(struct tool *t, const struct setting_change *v, int n)
@@ -565,5 +684,5 @@ bool doomed_confirm_settings(struct tool *t, const struct setting_change *v, int
     if (!doomed_show_settings(t, v, n) || flag_given(&t->flags, "dry-run"))
         return true;
     return screen_confirm(t, CONFIRM_AT_TERMINAL,
-                          "Records that retention has deleted don't come back with a longer retention.");
+                          "Deleted records don't come back if the settings are changed back.");
 }

@@ -354,7 +354,7 @@ static void show_losses(struct tool *t, const struct differences *d)
     each (difference, *d)
         if (difference->kind == TOPIC_DELETE)
             *vector_add(&t->arena, &deleted) = SLICE(difference->topic);
-    doomed_show_topics(t, deleted.v, deleted.n);
+    (void)doomed_show_topics(t, deleted.v, deleted.n);
     (void)doomed_show_settings(t, changes, n);
 }
 

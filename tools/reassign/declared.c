@@ -189,6 +189,8 @@ static bool may_delete_records(const struct difference *d)
             return !d->to || retention_limit(d->to) < retention_limit(d->from);
     if (strcmp(d->name, "cleanup.policy") == 0)
         return !d->to || adds_policy(d, "delete") || adds_policy(d, "compact");
+    if (strcmp(d->name, "remote.storage.enable") == 0)
+        return d->from && slice_is_true(SLICE(d->from));
     return false;
 }
 

@@ -70,6 +70,16 @@ static const char *text_of_gap(struct restore *r, const struct object_id *older,
     return text_of_duration(&r->scratch, divide_rounding_up(gap_ms, 1000));
 }
 
+static bool has_records_of(const struct restore_point *point, struct uuid topic)
+{
+    const struct point_partition *p;
+
+    for (int32_t index = 0; (p = point_find_partition(point, topic, index)); index++)
+        if (p->start < p->end)
+            return true;
+    return false;
+}
+
 /* ---- partial points ---- */
 
 /* Returns the partition's topic if the partition is stale, and matters to this restore. Otherwise returns
@@ -110,6 +120,55 @@ static void note_stale_partitions(struct restore *r)
                      names);
 }
 
+/* Names the topics that have empty stale partitions in this point, and had records under another id in the
+ * point `complete`. An undeletion gives a topic a new id, under which its upload begins anew. */
+static void note_earlier_namesakes(struct restore *r, const struct restore_point *complete)
+{
+    const struct image_topic *last = NULL;
+    struct image *image = NULL; /* of `complete`; most plans don't need it */
+    const uint32_t number = point_number(&complete->id);
+    int n_shown = 0;
+
+    each (p, r->point.partitions) {
+        const struct image_topic *topic = topic_if_stale(r, p);
+
+        if (!topic || topic == last || p->start < p->end || point_find_partition(complete, p->topic, 0))
+            continue;
+        last = topic;
+        if (!image && bucket_snapshot_read(&r->source, &complete->snapshot, &r->free_list, &image) != E_OK)
+            return;
+        const struct image_topic *earlier = image_topic_by_name(image, topic->name);
+
+        if (earlier && has_records_of(complete, earlier->id) && n_shown++ < STALE_SHOWN)
+            restore_note(r,
+                         "Point %u has records of %.*s from before it was undeleted or created again. "
+                         "`--topic %.*s --point %u` restores that topic from there.",
+                         number, STR(topic->name), STR(topic->name), number);
+    }
+    if (image)
+        image_unref(image, &r->free_list);
+}
+
+/* Names the stale partitions of which this point has no record at all. */
+static void note_empty_partitions(struct restore *r)
+{
+    const char *names = "";
+    int n_empty = 0;
+
+    each (p, r->point.partitions) {
+        const struct image_topic *topic = topic_if_stale(r, p);
+
+        if (topic && p->start == p->end && n_empty++ < STALE_SHOWN)
+            names = arena_printf(&r->scratch, "%s%s%.*s-%d", names, *names ? ", " : "", STR(topic->name),
+                                 p->index);
+    }
+    if (n_empty > STALE_SHOWN)
+        names = arena_printf(&r->scratch, "%s and %d more", names, n_empty - STALE_SHOWN);
+    if (n_empty > 0)
+        restore_note(r, "These partitions are empty in this point, and come back without records: %s.",
+                     names);
+}
+
 /* Names the stale partitions that have more records in the last complete point than in this point. That
  * happens if their upload had to begin anew, as after a raise of backup.generation. */
 static void note_emptied_partitions(struct restore *r)
@@ -133,6 +192,7 @@ static void note_emptied_partitions(struct restore *r)
                          "restores that topic from there.",
                          point_number(id), STR(topic->name), p->index, STR(topic->name), point_number(id));
     }
+    note_earlier_namesakes(r, &complete);
 }
 
 /* Tells the operator which topics are older than the others in a nearly complete point, and what that means
@@ -161,6 +221,7 @@ static void note_older_topics(struct restore *r)
             "These topics are older in this point, because partitions had no leader: %.*s). Those "
             "partitions have only what was uploaded before, and groups' offsets beyond that are lowered.",
             STR(bytes_slice(&names)));
+        note_empty_partitions(r);
         restore_note(r, "A transaction that wrote to one of those partitions may lack its records there. All "
                         "other transactions are whole or absent.");
         if (complete->kind)
@@ -189,16 +250,6 @@ struct search {
 static struct uuid chosen_topic_id(const struct restore *r)
 {
     return r->o.topic && r->topics.n > 0 ? r->topics.v[0]->saved->id : (struct uuid){0};
-}
-
-static bool has_records_of(const struct restore_point *point, struct uuid topic)
-{
-    const struct point_partition *p;
-
-    for (int32_t index = 0; (p = point_find_partition(point, topic, index)); index++)
-        if (p->start < p->end)
-            return true;
-    return false;
 }
 
 /* Returns true if r->point can take the place of the given point: it is usable, it has the same history and

@@ -305,6 +305,27 @@ def test_the_plan_names_the_point_that_has_what_a_stale_partition_lacks(start_cl
     assert numbers(cluster.node(1), "copy") == [0, 1, 2]
 
 
+def test_the_plan_names_the_point_that_has_an_undeleted_topic_that_is_empty_now(start_cluster, bucket):
+    """The topic has a new id, and loses its leader before anything is uploaded under that id."""
+    cluster = start_cluster(*QUICK)
+    node = cluster.node(1)
+    clients.create_topic(cluster, "back", assignment=[[3]])
+    write(cluster, "back", range(3))
+    await_point(bucket, cluster)
+    node.weir("configs --alter --broker-defaults --add-config backup.interval.ms=3600000")
+    node.weir("topics delete back")
+    node.weir("topics undelete back")
+    cluster.node(3).stop()
+    node.weir("configs --alter --broker-defaults --delete-config backup.interval.ms")
+    await_point(bucket, cluster)
+    newest = re.search(r"Point (\d+) is nearly complete: ", node.weir("backup verify").stdout)[1]
+    plan = node.weir("restore --dry-run --topic back --as copy", "--point", newest).stdout
+    assert "are empty in this point, and come back without records: back-0." in plan
+    point = re.search(r"before it was undeleted or created again. `--topic back --point (\d+)`", plan)[1]
+    node.weir("restore --yes --topic back --as copy", "--point", point)
+    assert numbers(node, "copy") == [0, 1, 2]
+
+
 def test_a_partial_point_is_restored_only_by_its_number(start_cluster, bucket):
     """One partition's leader has no bucket. The group has passed the end that the partial point has for that partition."""
     def plan_for(*words):

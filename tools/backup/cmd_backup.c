@@ -217,7 +217,9 @@ static void add_choice(struct tool *t, const struct folder_points *points, const
     if (points->lineages.n > 1)
         row_print(r, "The folder has several lineages, which `weir backup list` shows. Point {point} is of "
                      "lineage {lineage}.\n");
-    if (point_is_partial(point))
+    if (point_is_nearly_complete(point))
+        row_print(r, "Point {point} is nearly complete: {partial}.\n");
+    else if (point_is_partial(point))
         row_print(r, "Point {point} is partial: {partial}.\n");
     if (!flag_given(&t->flags, "point") && newest > point_number(&point->id))
         row_print(r, "A restore takes point {point}. The later ones, up to {newestPoint}, are partial.\n");

@@ -96,6 +96,15 @@ static const char *stuck_text(struct arena *a, const struct NodeStatusResponse_L
                         STR(g->topic), g->partition, age);
 }
 
+/* Returns true if an earlier row says the same of the group. Each broker reports the partitions that it leads. */
+static bool is_repeated(const struct examination *x, const struct NodeStatusResponse_LateGroup *g)
+{
+    for (const struct NodeStatusResponse_LateGroup *other = x->view->late_groups.v; other < g; other++)
+        if (other->is_stuck == g->is_stuck && slice_eq(other->group, g->group))
+            return true;
+    return false;
+}
+
 /* Reports the consumer groups that are stuck in a partition, and the other groups that lag in time. */
 static void late_groups_check(struct examination *x)
 {
@@ -105,7 +114,8 @@ static void late_groups_check(struct examination *x)
     bool is_lower_bound = false;
 
     each (g, x->view->late_groups) {
-        subject_add(g->is_stuck ? &stuck : &late, g->group);
+        if (!is_repeated(x, g))
+            subject_add(g->is_stuck ? &stuck : &late, g->group);
         is_lower_bound |= g->is_lower_bound && !g->is_stuck;
         if (!g->is_stuck)
             oldest_ms = max(oldest_ms, g->age_ms);

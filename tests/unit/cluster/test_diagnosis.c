@@ -239,6 +239,12 @@ static void group_lags(struct world *w)
 {
     *vector_add(&w->arena, &w->view.lagging) = (struct view_lagging_group){SLICE("billing"), 20000, false};
 }
+static void group_stuck_on_two_brokers(struct world *w)
+{
+    for (int i = 0; i < 2; i++)
+        *vector_add(&w->arena, &w->view.late_groups) =
+            (struct NodeStatusResponse_LateGroup){.group = SLICE("billing"), .is_stuck = true};
+}
 static void group_lost_records(struct world *w)
 {
     *vector_add(&w->arena, &w->view.troubled) =
@@ -451,6 +457,8 @@ static const struct {
     {owner_has_backup_off, VERDICT_WARNING, "but has backup.interval.ms=0", "would lose"},
     {bucket_url_missing, VERDICT_WARNING, "no bucket.url", "the same bucket.* settings"},
     {group_lags, VERDICT_WARNING, "consumer group billing falls further behind",
+     "`weir consumer-groups --describe --group billing -b h:1`"},
+    {group_stuck_on_two_brokers, VERDICT_WARNING, "consumer group billing is stuck",
      "`weir consumer-groups --describe --group billing -b h:1`"},
     {group_lost_records, VERDICT_WARNING, "records were deleted before consumer group billing committed them",
      "`weir consumer-groups --describe --group billing -b h:1`"},

@@ -135,8 +135,10 @@ static bool find_losses(struct gap *g, struct input *in, struct sql_error *e)
     if (!sql_cluster_list_offsets(g->cluster, g->arena, in->topic, SQL_LOG_START, &in->starts, e))
         return false;
     if (in->starts.n == 0)
-        return sql_fail(e, "the topic %s was deleted. Once it is created again, the query says how to go on",
-                        in->topic);
+        return sql_fail(e,
+                        "the topic %s was deleted. `weir topics undelete %s` may bring it back. If it is "
+                        "created again instead, the query says how to go on",
+                        in->topic, in->topic);
     in->ends = (struct sql_offsets){.v = arena_array(g->arena, int64_t, in->starts.n), .n = in->starts.n};
     if (!sql_cluster_find_offsets(g->cluster, in->topic, in->ends.n, SQL_LAST_STABLE, in->ends.v, e) ||
         !compare_last_records(g, in, differs, e))

@@ -104,10 +104,11 @@ static bool count_partitions(const struct sql_sink *s, int32_t *partitions, stru
         return false;
     if (*partitions > 0)
         return true;
-    sql_fail(e,
-             "there is no topic %s for the results. If it was deleted, run `weir topics --create --topic "
-             "%s%s`; the query then says how to go on",
-             s->source->topic, s->source->topic, cleanup_option(s->source));
+    sql_fail(
+        e,
+        "there is no topic %s for the results. If it was deleted, `weir topics undelete %s` may bring it "
+        "back. Otherwise run `weir topics --create --topic %s%s`; the query then says how to go on",
+        s->source->topic, s->source->topic, s->source->topic, cleanup_option(s->source));
     e->retriable = true; /* This broker may not know a new topic yet. */
     return false;
 }

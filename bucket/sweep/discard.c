@@ -4,6 +4,7 @@
 #include "bucket/sweep/discard.h"
 #include "bucket/format/encoding.h"
 #include "bucket/store/jobs.h"
+#include "metadata/kinds/deleted_topics.h"
 #include "metadata/kinds/tiers.h"
 
 enum { POINTS_SAMPLED = 16 }; /* the plan reads at most this many restore points */
@@ -213,6 +214,25 @@ static enum err spare_tiers(struct planner *p)
     return err;
 }
 
+/* Spares the tiered records of a topic that can still be undeleted, or else the topic would come back without
+ * them. */
+static enum err spare_deleted_tier(void *planner, const struct image_deleted_topic *topic,
+                                   struct slice catalog)
+{
+    struct planner *p = planner;
+    struct object_ref ref;
+
+    if (slice_eq(topic->name, p->name))
+        return bucket_fail(
+            p->call, E_BUSY,
+            "the deleted topic %.*s can still be undeleted, which needs its tiered records; give "
+            "that up first with `weir topics purge %.*s`",
+            STR(topic->name), STR(topic->name));
+    if (!object_ref_decode(catalog, &ref) || !ref.id.kind)
+        return E_OK;
+    return unless_lost(walk_catalog(p, &ref, spare_run));
+}
+
 /* Chooses a listed pack for removal if the topic's runs and the header make up the pack's whole size. */
 static bool judge_pack(void *planner, const char *name, int64_t size)
 {
@@ -246,6 +266,8 @@ enum err discard_plan(struct bucket_call *c, const struct image *image, struct s
     enum err err = count_roots(&p);
     if (!err)
         err = spare_tiers(&p);
+    if (!err)
+        err = deleted_topics_visit_catalogs(image, c->heap, spare_deleted_tier, &p);
     if (!err)
         err = bucket_list(c, object_folder(OBJECT_PACK), judge_pack, &p);
     map_drop(&p.packs);

@@ -130,28 +130,14 @@ static enum err mark_tier(struct marking *m, struct slice catalog)
     return mark_catalog(m, &ref);
 }
 
-/* Marks the tiered records of the topics that can still be undeleted. An operator may have removed such
- * objects on purpose (discard.h), so a lost catalog doesn't stop the sweep. */
-static enum err mark_deleted_topics(struct marking *m, const struct image *image)
+/* Marks the tiered records of a topic that can still be undeleted. Nobody serves that topic, so a lost catalog
+ * doesn't stop the sweep. */
+static enum err mark_deleted_tier(void *marking, const struct image_deleted_topic *topic,
+                                  struct slice catalog)
 {
-    struct image_deleted_topics all = image_deleted_topics_all(image);
-    enum err err = E_OK;
-    struct arena a;
+    const enum err err = mark_tier(marking, catalog);
 
-    arena_init(&a, m->call->heap, SIZE_MAX);
-    for (const struct image_deleted_topic *d; !err && (d = image_deleted_topics_next(&all));) {
-        struct slice rest = d->records;
-
-        for (struct meta_record r; !err && deleted_topic_next_record(&rest, &a, &r);) {
-            if (r.type == RECORD_TIER && r.tier.catalog.len > 0)
-                err = mark_tier(m, r.tier.catalog);
-            if (object_is_lost(err))
-                err = E_OK;
-        }
-        arena_reset(&a);
-    }
-    arena_drop(&a);
-    return err;
+    return object_is_lost(err) ? E_OK : err;
 }
 
 enum err mark_tiers(struct marking *m, const struct image *image)
@@ -171,7 +157,7 @@ enum err mark_tiers(struct marking *m, const struct image *image)
                                cause);
         }
     }
-    return mark_deleted_topics(m, image);
+    return deleted_topics_visit_catalogs(image, m->call->heap, mark_deleted_tier, m);
 }
 
 enum err mark_point(struct marking *m, const struct object_id *id, struct object_id *previous)

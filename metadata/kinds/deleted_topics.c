@@ -83,6 +83,26 @@ bool deleted_topic_next_record(struct slice *rest, struct arena *a, struct meta_
     return true;
 }
 
+enum err deleted_topics_visit_catalogs(const struct image *i, struct heap *h, deleted_catalog_fn visit,
+                                       void *arg)
+{
+    struct image_deleted_topics all = image_deleted_topics_all(i);
+    enum err err = E_OK;
+    struct arena a;
+
+    arena_init(&a, h, SIZE_MAX);
+    for (const struct image_deleted_topic *d; !err && (d = image_deleted_topics_next(&all));) {
+        struct slice rest = d->records;
+
+        for (struct meta_record r; !err && deleted_topic_next_record(&rest, &a, &r);)
+            if (r.type == RECORD_TIER && r.tier.catalog.len > 0)
+                err = visit(arg, d, r.tier.catalog);
+        arena_reset(&a);
+    }
+    arena_drop(&a);
+    return err;
+}
+
 bool topic_is_being_undeleted(const struct image *i, const struct image_topic *t, struct uuid *deleted_id)
 {
     const struct slice point = image_config(i, CONFIG_TOPIC, t->name, SETTING_RESTORE_POINT);

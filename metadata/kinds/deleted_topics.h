@@ -57,6 +57,11 @@ struct NoOpRecord last_life_record(const struct image *i, struct slice name, int
  * Returns false at the end, and at a record that can't be decoded, which stays in *rest. */
 bool deleted_topic_next_record(struct slice *rest, struct arena *a, struct meta_record *out);
 
+/* Calls `visit` with the catalog of each tiered partition of all deleted topics, until it returns an error. */
+typedef enum err (*deleted_catalog_fn)(void *arg, const struct image_deleted_topic *d, struct slice catalog);
+enum err deleted_topics_visit_catalogs(const struct image *i, struct heap *h, deleted_catalog_fn visit,
+                                       void *arg);
+
 /* Returns true if the topic is being undeleted, and so is still closed to clients. *deleted_id is then the id
  * that the topic had before its deletion. */
 bool topic_is_being_undeleted(const struct image *i, const struct image_topic *t, struct uuid *deleted_id);

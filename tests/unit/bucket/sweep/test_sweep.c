@@ -1,4 +1,5 @@
 /* Rounds of a sweeper on a simulated bucket. */
+#include "bucket/sweep/discard.h"
 #include "bucket/sweep/forgotten.h"
 #include "bucket/sweep/hold.h"
 #include "bucket/sweep/sweep.h"
@@ -133,6 +134,7 @@ BUCKET_TEST(bucket_sweep, spares_the_tiers_of_a_deleted_topic)
     REPLAY(.type = RECORD_REMOVE_TOPIC, .remove_topic.topic_id = TOPIC_ID);
     CHECK_OK(sweep_times(8));
     CHECK(exists(of_tier.catalog_ref.id) && exists(of_tier.runs[0].index.id));
+    CHECK_EQ(discard_plan(&w.call, w.image, SLICE("t"), &w.arena, &(struct discard){0}), E_BUSY);
     REPLAY(.type = RECORD_NO_OP, .no_op.topic_id = TOPIC_ID);
     CHECK_OK(sweep_times(8));
     CHECK(!exists(of_tier.catalog_ref.id));

@@ -547,6 +547,15 @@ static int64_t start_of_life(const struct log *log, int32_t leader_epoch)
     return start;
 }
 
+bool log_has_forgotten_producer(const struct log *log, int32_t leader_epoch, int64_t producer_id)
+{
+    if (leader_epoch < EPOCHS_PER_LIFE)
+        return false;
+    const struct producer *known = producers_get(&log->producers, producer_id);
+
+    return !known || (known->n > 0 && producer_last_offset(known) < start_of_life(log, leader_epoch));
+}
+
 /* Checks the epoch, the sequence number and the transaction of a batch that has a producer id. For a
  * duplicate, *past receives the original batch. */
 static enum err check_producer(struct log *log, const struct log_append *a, const struct batch_view *v,

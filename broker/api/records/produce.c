@@ -350,7 +350,11 @@ static void part_append(struct shard *shard, struct produce_part *part)
                            .origin = LOG_FROM_CLIENT,
                            .now_ms = s->now_ms};
     struct partition *p;
-    enum err err = partition_find_open(ps, &part->item.id, &p);
+    enum err err = partition_find(ps, &part->item.id, &p);
+    const bool leads = !err;
+
+    if (!err)
+        err = partition_check_open(p);
     const bool is_open = !err;
 
     if (!err && s->acks == ACKS_ALL && !replication_enough(partition_replication(p)))
@@ -364,6 +368,8 @@ static void part_append(struct shard *shard, struct produce_part *part)
     part->item.err = err;
     if (is_open)
         part->item.err = partition_note_produce(p, err);
+    if (err && leads)
+        partition_note_refusal(p, a.bytes);
     if (err)
         return;
     note_back_pressure(state, p, a.bytes.len);

@@ -8,6 +8,7 @@
 #include "broker/data/storage/flood_watch.h"
 #include "broker/data/storage/write_back.h"
 #include "log/manifest.h"
+#include "proto/undelete_codes.h"
 
 /* ---- the append ---- */
 
@@ -37,6 +38,66 @@ static bool are_gaps_expected(struct partition *p)
     return partitions_now_ms(p->all) < p->commit.gaps_retriable_until_ms;
 }
 
+/* An undeleted topic accepts any sequence from a producer that it has forgotten. That is safe only for the
+ * oldest batch that the producer has in flight: if a later batch overtook that one, librdkafka would report both
+ * as delivered. A producer retries in order. So the leader refuses such a producer once, and then accepts only
+ * the oldest batch that it has refused, or an older one. */
+static bool is_of_forgotten_producer(const struct partition *p, struct slice batch, struct batch_view *v)
+{
+    if (p->rep.leader_epoch < EPOCHS_PER_LIFE || batch_head(batch, v) != E_OK || v->producer_id < 0)
+        return false;
+    return log_has_forgotten_producer(p->log, p->rep.leader_epoch, v->producer_id);
+}
+
+static struct refused_batch *find_refused(const struct partition *p, const struct batch_view *v)
+{
+    each (refused, p->commit.refused)
+        if (refused->producer_id == v->producer_id && refused->epoch == v->producer_epoch)
+            return refused;
+    return NULL;
+}
+
+static bool comes_after(const struct batch_view *v, const struct refused_batch *refused)
+{
+    const int32_t distance = producer_sequence_sub(v->base_sequence, refused->sequence);
+
+    return distance > 0 && distance < INT32_MAX / 2; /* sequence numbers wrap around */
+}
+
+/* Drops the refused batches whose producers have got through since, or have given up. */
+static void forget_refusals(struct partition *p)
+{
+    const int64_t now_ms = partitions_now_ms(p->all);
+    int n = 0;
+
+    each (refused, p->commit.refused)
+        if (now_ms < refused->until_ms &&
+            log_has_forgotten_producer(p->log, p->rep.leader_epoch, refused->producer_id))
+            p->commit.refused.v[n++] = *refused;
+    p->commit.refused.n = n;
+}
+
+void partition_note_refusal(struct partition *p, struct slice batch)
+{
+    /* A producer for which there is no room is refused again, until others have got through. */
+    enum { REFUSED_MAX = 1000, REMEMBERED_MS = 60000 };
+    struct batch_view v;
+
+    if (!is_of_forgotten_producer(p, batch, &v) || v.base_sequence < 0)
+        return;
+    forget_refusals(p);
+    struct refused_batch *oldest = find_refused(p, &v);
+
+    if (!oldest && p->commit.refused.n < REFUSED_MAX)
+        oldest = vector_add(p->all->heap, &p->commit.refused);
+    else if (!oldest || comes_after(&v, oldest))
+        return;
+    *oldest = (struct refused_batch){.producer_id = v.producer_id,
+                                     .until_ms = partitions_now_ms(p->all) + REMEMBERED_MS,
+                                     .sequence = v.base_sequence,
+                                     .epoch = v.producer_epoch};
+}
+
 /* Returns true if the batch may follow a producer's first batch, which this broker has just refused. A
  * partition normally accepts any sequence from an unknown producer, because the partition may have forgotten
  * that producer. But if the second batch overtook the first, librdkafka would report both as delivered. */
@@ -44,7 +105,15 @@ static bool may_overtake_first_batch(struct partition *p, const struct log_appen
 {
     struct batch_view v;
 
-    if (a->origin != LOG_FROM_CLIENT || !are_gaps_expected(p) || batch_head(a->bytes, &v) != E_OK)
+    if (a->origin != LOG_FROM_CLIENT)
+        return false;
+    if (is_of_forgotten_producer(p, a->bytes, &v) && v.base_sequence > 0) {
+        const struct refused_batch *oldest = find_refused(p, &v);
+
+        expect_gaps(p);
+        return !oldest || comes_after(&v, oldest);
+    }
+    if (!are_gaps_expected(p) || batch_head(a->bytes, &v) != E_OK)
         return false;
     return v.producer_id >= 0 && v.base_sequence > 0 && !producers_get(log_producers(p->log), v.producer_id);
 }
@@ -61,6 +130,7 @@ static void forget_inherited_producers(struct partitions *ps, struct partition *
 void partition_reset_inherited_producers(struct partitions *ps, struct partition *p)
 {
     forget_inherited_producers(ps, p);
+    vector_drop(ps->heap, &p->commit.refused);
     p->commit.inherited_until_ms = partitions_now_ms(ps) + PRODUCER_RETRY_MS;
 }
 

@@ -173,6 +173,9 @@ enum err partition_append(struct partitions *ps, struct partition *p, struct log
  * retry, as long as the gap in the sequence may be temporary, for example because this broker has just
  * refused an earlier batch. Call it for every batch, also with E_OK. */
 enum err partition_note_produce(struct partition *p, enum err err);
+/* Notes that the leader has refused a producer's batch, for whatever reason. After an undeletion, that tells the
+ * leader which batch has to come first. */
+void partition_note_refusal(struct partition *p, struct slice batch);
 /* Returns how long a producer must pause after appending `appended` bytes, because the disk is behind
  * (storage/back_pressure.h). */
 int32_t partition_pause_ms(const struct partition *p, size_t appended);

@@ -20,6 +20,13 @@
 enum { PRODUCER_RETRY_MS = 300000 };
 enum { HOOKS_MAX = 4 }; /* how many parts may attach (hooks.h) */
 
+struct refused_batch {
+    int64_t producer_id;
+    int64_t until_ms; /* the leader remembers the batch until then */
+    int32_t sequence;
+    int16_t epoch;
+};
+
 struct partition_commit {
     /* ---- commit.c's own ---- */
     struct received received;
@@ -30,6 +37,8 @@ struct partition_commit {
      * soon after `inherited_until_ms`. */
     struct producers *inherited;
     int64_t inherited_until_ms;
+    /* The oldest refused batch of each producer whose sequence an undeletion has made the log forget. */
+    VECTOR(struct refused_batch) refused;
 };
 
 struct partition_followed {

@@ -110,7 +110,10 @@ void decide_forget_deleted_topics(const struct image *tip, const void *in, void 
     for (const struct image_deleted_topic *d; (d = image_deleted_topics_next(&all));) {
         if (deleted_topic_successor(tip, d)) /* the undeletion needs the entry */
             continue;
-        if (o->now_ms - d->deleted_ms >= o->rules->keep_deleted_ms)
+        if (d->deleted_ms > o->now_ms && o->now_ms > 0) /* an earlier controller's clock was ahead */
+            ctl_emit(o, RECORD_NO_OP, false)->no_op = (struct NoOpRecord){
+                .topic_id = d->id, .deleted_ms = o->now_ms, .deleted_by = arena_copy(o->work, d->deleted_by)};
+        else if (o->now_ms - d->deleted_ms >= o->rules->keep_deleted_ms)
             emit_forgetting(o, d->id, false);
         else if (is_over_limit)
             vector_add(o->work, &candidates)->topic = d;

@@ -177,10 +177,12 @@ static struct api_error explain_missing_logs(const struct undeletion *u, const s
     const char *causes = "";
 
     each_value (id, witnesses) {
-        const char *cause = broker_is_active(u->tip, id) ? "hasn't reported its files" : "is down";
+        const char *cause = broker_is_active(u->tip, id)
+                                ? "doesn't respond, or has removed the files for lack of space"
+                                : "is down, so start it";
 
         if (!find_log(u, old->index, id))
-            causes = arena_printf(u->o->work, "%s%s broker %d %s", causes, causes[0] ? "," : ":", id, cause);
+            causes = arena_printf(u->o->work, "%s%s broker %d %s", causes, causes[0] ? ";" : ":", id, cause);
     }
     return api_error(
         u->o, E_NOT_ENOUGH_REPLICAS,
@@ -331,6 +333,15 @@ static struct api_error check_wanted_name(const struct undeletion *u)
     if (!u->o->rules->delete_topics)
         return api_error(u->o, E_TOPIC_DELETION_DISABLED,
                          "No topic can be replaced, because delete.topic.enable is false.");
+    /* After one exchange, the same command would find the newer topic, and exchange the two again. */
+    const struct image_partition *first = image_partition(u->replaced, 0);
+
+    if (first && first->leader_epoch >= EPOCHS_PER_LIFE && !u->in->replaces_undeleted)
+        return api_error(
+            u->o, E_POLICY_VIOLATION,
+            "The topic %.*s that exists now was itself undeleted, so an earlier command may have "
+            "finished. To replace it all the same, name the deleted topic with --topic-id.",
+            QUOTED(u->in->name));
     const struct api_error e = check_deletion_protection(u->tip, u->o, u->replaced);
 
     return e.err ? e : check_can_open(u);

@@ -1,6 +1,7 @@
 # Lists, undeletes or purges deleted topics: see metadata/decide/undelete.c. proto/undelete_codes.h has Action and Demand. Each may be repeated.
 # TopicId names the deleted topic. If it is zero, the response lists the newest deleted topics: all, or those that were called Name.
 # To begin an undeletion, Name is the topic's new name, and Logs has what the brokers have responded to KeptLogs.
+# With Replaces, a topic of that name is deleted. If that topic was itself undeleted, ReplacesUndeleted is needed too.
 # The response describes the deleted topics after the change, the newest first. Omitted counts those that it has no room for.
 # While a topic is being undeleted, UndeletedId is its new id. A request with its TopicId then also gets its Partitions.
 # A leader whose log reaches EndOffset has all acknowledged records.
@@ -11,6 +12,7 @@ request
     TopicId             uuid     0+
     Name                string?  0+  default=null entity=topicName
     Replaces            bool     0+
+    ReplacesUndeleted   bool     0+
     Demand              int8     0+
     ValidateOnly        bool     0+
     Logs                []Log    0+

@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from confluent_kafka import KafkaException, TopicPartition
 
-from harness import clients
+from harness import clients, wire
 from harness.cluster import Cluster
 from harness.disks import Tmpfs
 from harness.node import Node
@@ -115,13 +115,14 @@ def test_a_topic_comes_back_while_a_broker_is_down(orders, down_at_the_deletion)
 
 
 def test_a_name_that_is_taken_needs_a_choice(orders):
-    """--replace exchanges the two topics, and --as brings the newer one back beside the older."""
+    """--replace exchanges the two topics only once, and --as brings the newer one back beside the older."""
     delete(orders, "orders")
     clients.create_topic(orders, "orders", 1, 3)
     newer = write(orders, "orders", 5, partitions=[0])
     assert "--replace" in orders.weir("topics undelete", "orders", code=1).stderr
 
     orders.weir("topics undelete", "orders", "--replace")
+    assert "was itself undeleted" in orders.weir("topics undelete", "orders", "--replace", code=1).stderr
     orders.weir("topics undelete", "orders", "--as", "orders-newer")
     assert read(orders, "orders") == orders.stored
     assert read(orders, "orders-newer") == newer
@@ -199,6 +200,23 @@ def test_deleted_records_stay_deleted(node, tmp_path):
     delete(node, "orders")
     node.weir("topics undelete", "orders")
     assert read(node, "orders") == {place: value for place, value in stored.items() if place[1] >= 4}
+
+
+def test_no_batch_overtakes_an_older_one_of_a_forgotten_producer(node):
+    """librdkafka takes a batch's success for that of all earlier ones. So a batch that was in flight behind a refused one is refused too,
+    and the producer's retry begins with its oldest batch."""
+    def send(sequence):
+        return wire.produce_error(connection.exchange(wire.produce("orders", wire.batch(wire.record(0, b"v"), producer=(7, 0, sequence)))))
+
+    not_enough_replicas = 19
+    clients.create_topic(node, "orders")
+    connection = wire.Connection(node.bootstrap)
+    assert send(0) == (0, 0)
+    delete(node, "orders")
+    assert send(5)[0] != 0
+    node.weir("topics undelete", "orders")
+    assert [send(6)[0], send(7)[0]] == [not_enough_replicas] * 2
+    assert [send(5), send(6), send(7)] == [(0, 1), (0, 2), (0, 3)]
 
 
 def test_an_open_transaction_is_aborted_and_listed(node):

@@ -116,11 +116,7 @@ static void explain_refusal(struct undeletion *u, const struct UndeleteTopicResp
             STR(u->name));
         break;
     case E_NOT_ENOUGH_REPLICAS:
-        tool_fail(
-            t,
-            "nothing was undeleted. %.*s A broker removes the files of deleted topics early if its disk "
-            "runs short of space. Start the brokers that are down, or use --accept-loss to take what is left",
-            STR(out->error_message));
+        tool_fail(t, "nothing was undeleted. %.*s --accept-loss takes what is left", STR(out->error_message));
         break;
     default:
         tool_fail(t, "nothing was undeleted: %s", tool_error_text(t, out->error_code, out->error_message));
@@ -136,6 +132,7 @@ static bool begin(struct undeletion *u)
                                       .topic_id = u->deleted_id,
                                       .name = u->name,
                                       .replaces = flag_given(&t->flags, "replace"),
+                                      .replaces_undeleted = flag_given(&t->flags, "topic-id"),
                                       .demand = DEMAND_ALL_LOGS,
                                       .validate_only = flag_given(&t->flags, "dry-run")};
     const struct UndeleteTopicResponse *out;

@@ -39,6 +39,7 @@ bool error_is_temporary(enum err err)
     case E_NETWORK_EXCEPTION:
     case E_REQUEST_TIMED_OUT:
     case E_NOT_CONTROLLER:
+    case E_UNKNOWN_SERVER_ERROR: /* the controller has died while a broker was forwarding the request */
         return true;
     default:
         return false;
@@ -222,8 +223,9 @@ const deleted_topic *deleted_topic_choose(struct tool *t)
             return topic;
     if (found->topics.n == 0) {
         tool_fail(t,
-                  "no deleted topic %s is kept. `weir topics list-deleted` lists those that are. After "
-                  "deleted.topic.retention.ms, only `weir restore --topic` can bring a topic back",
+                  "no deleted topic %s is kept: it has expired, or was purged or undeleted, as `weir events` "
+                  "tells. `weir topics list-deleted` lists those that are kept. For older topics, use `weir "
+                  "restore --topic`",
                   name);
         return NULL;
     }

@@ -52,6 +52,7 @@ static enum err begin(struct cluster *c, struct uuid id, enum undelete_demand de
                                       .topic_id = id,
                                       .name = SLICE("t"),
                                       .replaces = true,
+                                      .replaces_undeleted = true,
                                       .demand = (int8_t)demand,
                                       .logs.v = logs};
     struct UndeleteTopicResponse out = {0};

@@ -92,7 +92,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}A topic has almost filled a disk, so it takes no more records, while the other topics go on: {{ $labels.topic }} ({{ with $labels.user }}user {{ . }}, {{ end }}{{ with printf \"weir_flood_growth_bytes_per_second{instance=%q,dir=%q,topic=%q} > 0\" $labels.instance $labels.dir $labels.topic | query }}{{ . | first | value | humanize }}B/s {{ end }}on {{ $labels.dir }} of {{ $labels.instance }})"
-          action: "Stop the producer if it writes by mistake; then lower retention.ms or retention.bytes of that topic, or add space; producers retry, and go on when 5 % of the disk, or 10 GB, are free."
+          action: "Stop the producer if it writes by mistake; then lower retention.ms or retention.bytes of that topic, or add space; producers retry, and go on when 5 % of the disk, or 10 GB, stay free between retention passes."
 
       - alert: WeirTopicFillsDisk
         expr: weir_flood_time_left_seconds < 6 * 3600

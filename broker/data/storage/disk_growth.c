@@ -11,18 +11,55 @@ enum {
     LARGE_SHARE = 5,            /* a large topic has more than 1/5 of the window */
     FORGOTTEN_SHARE = 1000,     /* an idle topic with less than 1/1000 of the window loses its entry */
     SAVED_STEPS = 16,           /* a topic's part of the window is saved in sixteenths */
+    PERIOD_EXTRA_MS = 60000,    /* covers a late retention pass, and Streams' DeleteRecords every 30 s */
     SECONDS_LEFT_MAX = 365 * 24 * 3600
 };
 
-int64_t log_growth_take(struct log_growth *g, int64_t size, int64_t segment_bytes)
+int64_t log_growth_period(int64_t ms, int64_t retention_check_ms)
 {
-    /* Regular retention and compaction remove at most a segment, or about half of a log. After a larger
-     * removal the old peak says nothing about the log, and would hide the log's next flood. */
-    const int64_t peak = min(g->peak, size + max(size, segment_bytes));
-    const int64_t grown = min(max(size - peak, 0), g->produced);
+    return ms / (min(retention_check_ms, FADE_MS) + PERIOD_EXTRA_MS);
+}
 
-    *g = (struct log_growth){.peak = max(peak, size)};
-    return grown;
+bool log_growth_is_idle(const struct log_growth *g)
+{
+    return g->produced + g->in_period + g->in_last_period == 0;
+}
+
+/* Returns the bytes that were produced in this period and the last, which limit the log's breath. */
+static int64_t count_recent_bytes(struct log_growth *g, struct log_sample now)
+{
+    if (now.period != g->period) {
+        g->in_last_period = now.period == g->period + 1 ? g->in_period : 0;
+        g->in_period = 0;
+        g->period = now.period;
+    }
+    g->in_period += g->produced;
+    if (now.is_refused)
+        g->in_period = g->in_last_period = 0;
+    return g->in_period + g->in_last_period;
+}
+
+int64_t log_growth_take(struct log_growth *g, struct log_sample now)
+{
+    const int64_t recent = count_recent_bytes(g, now);
+    /* Besides what was written recently, regular retention and compaction remove at most a segment, or about
+     * half of a log. After a larger removal the old peak says nothing about the log, and would hide the log's
+     * next flood. */
+    const int64_t depth_max = recent + max(now.size, now.segment_bytes);
+    const int64_t grown = min(max(now.size - g->peak, 0), g->produced);
+    const int64_t depth = min(max(g->peak - now.size, 0), depth_max);
+    const int64_t taken_back = now.is_refused ? 0 : max(depth - g->depth, 0);
+
+    g->produced = 0;
+    g->peak = now.size + depth;
+    g->depth = min(max(g->depth, depth), depth_max);
+    g->held = min(depth, recent);
+    return grown - taken_back;
+}
+
+int64_t disk_room_above_last_space(const struct disk_sample *s)
+{
+    return s->room - s->held - last_space_bytes(s->total);
 }
 
 void disk_growth_init(struct disk_growth *d, struct heap *heap, uint64_t seed, struct disk_sample first)
@@ -61,10 +98,10 @@ static void advance_window(struct disk_growth *d, struct disk_sample now)
     const double window = (double)disk_growth_window(now.total);
     const double ms = (double)(now.ms - d->last.ms);
     const int64_t by_others = (d->last.room - now.room) - (now.appended - d->last.appended);
-    double grown = (double)max(by_others, 0);
+    double grown = (double)(max(by_others, 0) + now.copied - d->last.copied);
 
     map_each (const struct topic_growth, t, &d->topics)
-        grown += (double)t->new_bytes;
+        grown += (double)max(t->new_bytes, 0);
 
     const double kept = 1 / (1 + grown / window + ms / FADE_MS);
 
@@ -74,7 +111,7 @@ static void advance_window(struct disk_growth *d, struct disk_sample now)
     map_each (struct topic_growth, t, &d->topics) {
         const bool has_grown = t->new_bytes > 0;
 
-        t->bytes = (t->bytes + (double)t->new_bytes) * kept;
+        t->bytes = max(t->bytes + (double)t->new_bytes, 0.0) * kept;
         if (has_grown)
             t->grew_ms = now.ms;
         const bool has_faded = !has_grown && !t->is_refused && t->bytes < window / FORGOTTEN_SHARE;
@@ -98,7 +135,7 @@ static bool is_large(const struct topic_growth *t, double window)
 void disk_growth_judge(struct disk_growth *d, struct disk_sample now, bool may_refuse)
 {
     const double window = (double)disk_growth_window(now.total);
-    const bool refuses = may_refuse && now.room < last_space_bytes(now.total);
+    const bool refuses = may_refuse && disk_room_above_last_space(&now) < 0;
     double of_large = 0;
 
     advance_window(d, now);
@@ -119,7 +156,7 @@ void disk_growth_judge(struct disk_growth *d, struct disk_sample now, bool may_r
 
 int64_t disk_growth_seconds_left(const struct disk_growth *d)
 {
-    const double seconds = (double)max(d->last.room, 0) / max(d->bytes, 1.0) * d->ms / 1000;
+    const double seconds = (double)max(d->last.room - d->last.held, 0) / max(d->bytes, 1.0) * d->ms / 1000;
 
     return (int64_t)min(seconds, (double)SECONDS_LEFT_MAX);
 }
@@ -131,7 +168,7 @@ void disk_growth_save(const struct disk_growth *d, struct bytes *to)
     const double step = (double)disk_growth_window(d->last.total) / SAVED_STEPS;
     const char *head = "0\n";
 
-    if (d->last.room >= last_space_bytes(d->last.total))
+    if (disk_room_above_last_space(&d->last) >= 0)
         return;
     map_each (const struct topic_growth, t, &d->topics) {
         const int steps = (int)min(t->bytes / step, (double)SAVED_STEPS);

@@ -2,14 +2,20 @@
  * refused in the disk's last space (last_space.h). The functions are pure; flood_watch.h carries out their
  * decisions.
  *
- * 1. A log grows when produced records take it beyond its earlier peak size. So a log whose retention or
- *    compaction removes as much as is written doesn't grow, and neither does a replica that copies old
- *    records.
+ * 1. Logs breathe: retention, compaction and DeleteRecords remove bytes, and producers soon write as many
+ *    again. A breath is neither growth nor room.
+ *    - A log grows only when produced records take it beyond its peak size. If the log then falls further
+ *      below its peak than before, that much of its growth was only a breath, and is taken back.
+ *    - The space between a log's size and its peak is "held" for the log, and doesn't count as room.
+ *    - A log holds at most what its producers have written in the last one or two periods. A period is a
+ *      little longer than the time between two retention passes. So whatever more an operator frees is room
+ *      at once. The logs of a refused topic hold nothing.
  * 2. "Recent" is measured in bytes: it means about the last third of a last space that the disk has gained.
  *    This amount is the window. Newer growth pushes older growth out of the window, so the rule works alike
  *    for a disk that fills in seconds and in days. Without newer growth, old growth fades within a day or
  *    two.
- * 3. What other programs write to the disk is growth too, but belongs to no topic.
+ * 3. What other programs write to the disk, and what replicas copy to catch up, belongs to no topic. But it
+ *    pushes older growth out of the window, so that no topic is blamed for the space that it takes.
  * 4. A topic is large if it has more than a fifth of the window. The large topics flood the disk if together
  *    they have more than half of the window. An internal topic never floods.
  * 5. A topic that is refused stays refused while the disk is in its last space, although the topic has
@@ -26,9 +32,26 @@
 struct log_growth {
     int64_t produced; /* the log's owner adds each append here, except for copies of old records */
     int64_t peak;
+    int64_t depth;  /* how far the log has been below its peak */
+    int64_t held;   /* the bytes that the log is expected to fill again */
+    int64_t period; /* of the last sample */
+    /* The bytes that were produced in that period, and in the period before it. */
+    int64_t in_period, in_last_period;
 };
-/* Returns the bytes by which a log of `size` bytes has grown since the last call (rule 1). */
-int64_t log_growth_take(struct log_growth *g, int64_t size, int64_t segment_bytes);
+
+struct log_sample {
+    int64_t size, segment_bytes;
+    int64_t period;  /* from log_growth_period() */
+    bool is_refused; /* the log's topic */
+};
+
+/* Returns the number of the period that includes the time `ms` (rule 1). */
+int64_t log_growth_period(int64_t ms, int64_t retention_check_ms);
+/* Returns true if log_growth_take() would return 0, and the log holds nothing. */
+bool log_growth_is_idle(const struct log_growth *g);
+/* Returns the bytes by which the log has grown since the last call, and updates g->held (rule 1). The result
+ * is negative if growth is taken back. */
+int64_t log_growth_take(struct log_growth *g, struct log_sample now);
 
 struct topic_growth {
     /* The caller sets these two fields before each disk_growth_judge(), which clears them. */
@@ -48,7 +71,11 @@ struct disk_sample {
     int64_t room;     /* the bytes that appends may still use */
     int64_t total;    /* the disk's size */
     int64_t appended; /* counts the bytes of all appends to the disk's logs, including copies */
+    int64_t copied;   /* counts only the copies */
+    int64_t held;     /* the part of `room` that the disk's logs hold (rule 1) */
 };
+/* Returns how many bytes are left before the disk's last space begins. In the last space, that is negative. */
+int64_t disk_room_above_last_space(const struct disk_sample *s);
 
 struct disk_growth {
     struct map topics; /* name → struct topic_growth */

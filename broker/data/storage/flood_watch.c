@@ -2,7 +2,6 @@
 #include "base/fairness/account.h"
 #include "base/text/text.h"
 #include "base/whole_file.h"
-#include "broker/data/storage/last_space.h"
 #include "broker/data/storage/store_internal.h"
 #include "broker/node/reports.h"
 #include "broker/request/client_log.h"
@@ -29,6 +28,7 @@ struct watched_disk {
      * this count may reach. */
     _Atomic int64_t appended, survey_at, last_space_at;
     atomic_bool is_busy; /* true while a survey runs, and while none may begin. Whoever sets it begins one */
+    _Atomic int64_t copied; /* the part of `appended` that replicas have copied to catch up */
 
     struct timer timer;
     struct msg wake;
@@ -82,7 +82,9 @@ void open_log_count_append(struct open_log *o, size_t bytes, bool is_copy)
 {
     struct watched_disk *d = disk_of(o);
 
-    if (!is_copy)
+    if (is_copy)
+        atomic_fetch_add(&d->copied, (int64_t)bytes);
+    else
         o->growth.produced += (int64_t)bytes;
     if (atomic_fetch_add(&d->appended, (int64_t)bytes) + (int64_t)bytes >= atomic_load(&d->survey_at))
         ask_for_survey(d);
@@ -133,6 +135,8 @@ static void take_sample(struct watched_disk *d)
     else
         d->sample.room -= appended - d->sample.appended;
     d->sample.appended = appended;
+    d->sample.copied = atomic_load(&d->copied);
+    d->sample.held = 0; /* the serving loops add to it */
 }
 
 /* A failure only costs a part of the last space after a restart, so it is ignored. */
@@ -207,15 +211,23 @@ static void offer_writer(struct watched_disk *d, const struct topic_growth *t, c
     *best = (struct flood_writer){.topic = t, .user = account_ref(o->writer), .lead = o->writer_lead};
 }
 
-static void add_partition_growth(struct watched_disk *d, const struct stored_partition *s)
+static void add_partition_growth(struct watched_disk *d, const struct stored_partition *s, int64_t period)
 {
     struct open_log *o = s->open;
-    const bool has_appends = o && o->growth.produced > 0; /* most logs are idle, and needn't be looked at */
-    const int64_t grown =
-        has_appends ? log_growth_take(&o->growth, log_size(o->log), log_settings(o->log)->segment_bytes) : 0;
-    struct topic_growth *t =
-        grown > 0 ? disk_growth_topic(&d->growth, s->topic) : map_get(&d->growth.topics, s->topic);
+    struct topic_growth *t = map_get(&d->growth.topics, s->topic);
+    int64_t grown = 0;
 
+    if (o && !log_growth_is_idle(&o->growth)) { /* most logs are idle, and needn't be looked at */
+        const struct log_sample now = {.size = log_size(o->log),
+                                       .segment_bytes = log_settings(o->log)->segment_bytes,
+                                       .period = period,
+                                       .is_refused = t && t->is_refused};
+
+        grown = log_growth_take(&o->growth, now);
+        d->sample.held += o->growth.held;
+    }
+    if (!t && grown > 0)
+        t = disk_growth_topic(&d->growth, s->topic);
     if (t) {
         t->new_bytes += grown;
         t->is_present = true;
@@ -231,11 +243,13 @@ static void add_loop_growth(struct msg *msg)
 {
     struct watched_disk *d = container_of(msg, struct watched_disk, wake);
     const struct store *st = visited_store(d);
+    const int64_t period =
+        log_growth_period(d->sample.ms, config_int(st->owner->config, C_log_retention_check_interval_ms));
 
     d->may_refuse = config_bool(st->owner->config, C_log_flood_protection_enable);
     map_each (const struct stored_partition, s, &st->partitions)
         if (s->dir == d - d->watch->v)
-            add_partition_growth(d, s);
+            add_partition_growth(d, s, period);
     visit_next_loop(d, add_loop_growth, decide);
 }
 
@@ -316,7 +330,7 @@ static void decide(struct msg *msg)
     update_file(d);
     map_each (const struct topic_growth, t, &d->growth.topics)
         has_flooders |= t->floods;
-    atomic_store(&d->last_space_at, now->appended + now->room - last_space_bytes(now->total));
+    atomic_store(&d->last_space_at, now->appended + disk_room_above_last_space(now));
     d->is_idle = !has_appends && !d->has_reported;
     atomic_store(&d->survey_at,
                  now->appended + 1 + (d->is_idle ? 0 : disk_growth_window(now->total) / SURVEYS_PER_WINDOW));
@@ -382,7 +396,7 @@ static void load_file(struct watched_disk *d)
     if (whole_file_read(node->io, path, FILE_BYTES_MAX, &d->file) == E_OK)
         disk_growth_load(&d->growth, bytes_slice(&d->file));
     heap_free(node->heap, path);
-    d->last_space_at = d->sample.room - last_space_bytes(d->sample.total);
+    d->last_space_at = disk_room_above_last_space(&d->sample);
     d->may_refuse = d->had_flooders = d->growth.topics.count > 0;
 }
 

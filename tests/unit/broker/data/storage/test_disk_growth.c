@@ -30,16 +30,37 @@ static struct topic_growth *topic(struct disk *d, const char *name)
     return disk_growth_topic(&d->growth, SLICE(name));
 }
 
-static void copy(struct disk *d, int64_t bytes)
+static void append(struct disk *d, int64_t bytes)
 {
     d->now.room -= bytes;
     d->now.appended += bytes;
 }
 
+static void copy(struct disk *d, int64_t bytes)
+{
+    d->now.copied += bytes;
+    append(d, bytes);
+}
+
+/* A log with segments of 1 GB. */
+struct test_log {
+    struct log_growth growth;
+    struct log_sample now;
+};
+
+/* Produces to the log, or removes from the log if `bytes` is negative. Returns the log's growth. */
+static int64_t resize(struct test_log *log, int64_t bytes)
+{
+    log->now.segment_bytes = GB;
+    log->now.size += bytes;
+    log->growth.produced += max(bytes, 0);
+    return log_growth_take(&log->growth, log->now);
+}
+
 static void produce(struct disk *d, const char *name, int64_t bytes)
 {
     topic(d, name)->new_bytes += bytes;
-    copy(d, bytes);
+    append(d, bytes);
 }
 
 static void judge_after(struct disk *d, int64_t ms)
@@ -158,20 +179,49 @@ TEST(disk_growth, no_topic_is_blamed_for_another_program)
     disk_end(&d);
 }
 
-/* Copied replicas that fill a disk neither get a topic refused, nor hide a flooder. */
+/* A topic isn't refused for the space that a copy takes, whether the copy is its own or another topic's. */
 TEST(disk_growth, copies_are_no_growth)
 {
     struct disk d;
-    struct log_growth log = {.produced = 1 * MB};
+    struct test_log moved = {.now.size = 50 * GB};
 
-    CHECK_EQ(log_growth_take(&log, 50 * GB, GB), 1 * MB);
+    CHECK_EQ(resize(&moved, 1 * MB), 1 * MB);
     disk_init(&d, 50 * GB);
-    for (; d.now.room > LAST_SPACE; judge_after(&d, 1000)) {
+    produce(&d, "orders", 10 * GB);
+    judge_after(&d, 1000);
+    CHECK(topic(&d, "orders")->floods);
+    for (; d.now.room > 0; judge_after(&d, 1000)) {
+        CHECK(!topic(&d, "orders")->is_refused);
         copy(&d, 400 * MB);
-        produce(&d, "careless", 100 * MB);
-        produce(&d, "moved", 1 * MB);
+        produce(&d, "orders", 1 * MB);
     }
-    CHECK(topic(&d, "careless")->floods && !topic(&d, "moved")->floods);
+    disk_end(&d);
+}
+
+/* A flooder is refused although a slower copy runs beside it. */
+TEST(disk_growth, a_slow_copy_hides_no_flooder)
+{
+    struct disk d;
+
+    disk_init(&d, 50 * GB);
+    for (; d.now.room >= LAST_SPACE; judge_after(&d, 1000)) {
+        copy(&d, 50 * MB);
+        produce(&d, "careless", 100 * MB);
+    }
+    CHECK(topic(&d, "careless")->is_refused);
+    disk_end(&d);
+}
+
+/* The space that other logs will take back ends no refusal. */
+TEST(disk_growth, held_space_is_no_room)
+{
+    struct disk d;
+
+    disk_init(&d, 20 * GB);
+    (void)flood(&d, "careless");
+    d.now.room += d.now.held = 50 * GB;
+    judge_after(&d, 1000);
+    CHECK(topic(&d, "careless")->is_refused);
     disk_end(&d);
 }
 
@@ -184,7 +234,7 @@ TEST(disk_growth, old_growth_fades)
     produce(&d, "import", 50 * GB);
     judge_after(&d, 1000);
     judge_after(&d, 168 * HOUR_MS);
-    copy(&d, 45 * GB);
+    append(&d, 45 * GB);
     judge_after(&d, 1000);
     CHECK(!topic(&d, "import")->is_refused);
     disk_end(&d);
@@ -210,29 +260,59 @@ TEST(disk_growth, internal_topics_go_on)
 TEST(disk_growth, a_log_grows_by_what_its_retention_leaves)
 {
     for (int64_t removed = 1 * GB; removed <= 2 * GB; removed += 1 * GB) {
-        struct log_growth log = {0};
-        int64_t size = 100 * GB, grown = 0;
+        struct test_log log = {.now.size = 100 * GB};
 
-        (void)log_growth_take(&log, size, GB);
-        for (int i = 0; i < 10; i++) {
-            size -= removed;
-            grown += log_growth_take(&log, size, GB);
-            size += log.produced = 2 * GB;
-            grown += log_growth_take(&log, size, GB);
+        (void)resize(&log, 2 * GB);
+        (void)resize(&log, -removed);
+        for (int pass = 0; pass < 10; pass++, log.now.period++) {
+            CHECK_EQ(resize(&log, 2 * GB), 2 * GB - removed);
+            CHECK_EQ(resize(&log, -removed), 0);
         }
-        CHECK_EQ(grown, 10 * (2 * GB - removed));
     }
 }
 
-/* After the operator has emptied a large log, the log's next flood counts from one segment on. */
+/* A log that each retention pass empties holds its space, and has grown by nothing once the first pass has run. */
+TEST(disk_growth, a_short_retention_is_no_growth)
+{
+    struct test_log log = {0};
+
+    CHECK_EQ(resize(&log, 20 * GB), 20 * GB);
+    CHECK_EQ(resize(&log, -20 * GB), -20 * GB);
+    for (int pass = 0; pass < 10; pass++) {
+        log.now.period++;
+        CHECK_EQ(resize(&log, 15 * GB), 0);
+        CHECK_EQ(log.growth.held, 5 * GB);
+        CHECK_EQ(resize(&log, 5 * GB), 0);
+        CHECK_EQ(resize(&log, -20 * GB), 0);
+        CHECK_EQ(log.growth.held, 20 * GB);
+    }
+}
+
+/* Of the space that an operator frees, a log holds only what was written recently, and nothing after two periods without writes. */
+TEST(disk_growth, freed_space_becomes_room)
+{
+    struct test_log log = {.now.size = 500 * GB};
+
+    (void)resize(&log, 2 * GB);
+    (void)resize(&log, -400 * GB);
+    CHECK_EQ(log.growth.held, 2 * GB);
+    log.now.period += 2;
+    (void)resize(&log, 0);
+    CHECK_EQ(log.growth.held, 0);
+    CHECK(log_growth_is_idle(&log.growth));
+}
+
+/* When the operator empties a refused log, all of its space is room at once, and its next flood counts from one segment on. */
 TEST(disk_growth, an_emptied_log_grows_again)
 {
-    struct log_growth log = {0};
+    struct test_log log = {0};
 
-    (void)log_growth_take(&log, 500 * GB, GB);
-    (void)log_growth_take(&log, 0, GB);
-    log.produced = 5 * GB;
-    CHECK_EQ(log_growth_take(&log, 5 * GB, GB), 4 * GB);
+    (void)resize(&log, 500 * GB);
+    log.now.is_refused = true;
+    CHECK_EQ(resize(&log, -500 * GB), 0);
+    CHECK_EQ(log.growth.held, 0);
+    log.now.is_refused = false;
+    CHECK_EQ(resize(&log, 5 * GB), 4 * GB);
 }
 
 static void restart(struct disk *d)

@@ -99,6 +99,8 @@ static void report_if_settled(struct partitions *ps, const struct image_topic *t
         report_log(ps->owner->node, id, &log);
     } else if (p && is_settled(p)) {
         summarize(ps, p, &log);
+        /* A kept log wasn't closed, even if its broker has stopped cleanly before. */
+        log.stopped_cleanly &= !topic_is_being_undeleted(ps->owner->image, topic, &(struct uuid){0});
         log.was_in_sync |= is_last_undeleted_log(ps, topic, ip, log.end);
         report_log(ps->owner->node, id, &log);
     }

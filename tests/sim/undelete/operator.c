@@ -207,7 +207,10 @@ static enum result judge_failure(struct attempt *a, const struct command_process
         tally_add(TALLY_undelete_waited_for_broker, 1);
         return REFUSED;
     }
-    if (!p->has_ended && w->has_bad_disk && may_lack_logs(w, t)) { /* the only log may be damaged */
+    /* The only log may be damaged, and then needs `weir scrub --skip`. --accept-loss gives up the other logs. */
+    const bool may_have_one_log = may_lack_logs(w, t) || t->is_loss_accepted;
+
+    if (!p->has_ended && w->has_bad_disk && t->harmed && may_have_one_log) {
         tally_add(TALLY_undelete_waited_for_repair, 1);
         return REFUSED;
     }

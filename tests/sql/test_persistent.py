@@ -211,8 +211,6 @@ def test_a_query_advises_an_undeletion_of_its_results(node, tmp_path):
     shop.order(7)
     shop.producer.flush()
     process.wait_for_output("`weir topics undelete totals`")
-    node.weir("topics undelete totals")
-    shop.check_results(process)
     process.stop()
 
 

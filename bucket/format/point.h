@@ -15,9 +15,10 @@
  * transaction whole or not at all. A partial point has only what was available, for example while one
  * broker couldn't reach the bucket.
  *
- * A partial point is "nearly complete" if its only flaw is that partitions of users' topics had no leader.
- * Those partitions are stale. All other partitions are as in a complete point: of each transaction, they have
- * all their records or none. Complete and nearly complete points are "usable": a restore takes them without
+ * A partial point is "nearly complete" if its only flaw is that partitions of users' topics couldn't commit:
+ * they had no leader, or too few in-sync replicas. Those partitions are stale. All other partitions are as
+ * in a complete point: of each transaction, they have all their records or none.
+ * Complete and nearly complete points are "usable": a restore takes them without
  * being asked to.
  *
  * A "lineage" is the points that one history of the cluster has written. If the cluster is destroyed, and an
@@ -87,7 +88,7 @@ static inline bool point_is_partial(const struct restore_point *point)
     return point->partial_why.len > 0;
 }
 /* This exact text is part of the format. weir 0.4.0 takes such a point for an ordinary partial one. */
-#define NEARLY_COMPLETE_WHY "some partitions had no leader, and nothing else is missing"
+#define NEARLY_COMPLETE_WHY "some partitions couldn't commit, and nothing else is missing"
 static inline bool point_is_nearly_complete(const struct restore_point *point)
 {
     return slice_eq(point->partial_why, SLICE(NEARLY_COMPLETE_WHY));

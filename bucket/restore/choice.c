@@ -158,7 +158,8 @@ static void note_older_topics(struct restore *r)
         /* restore_note() would cut a long list short. */
         *vector_add(&r->arena, &r->plan.notes) = arena_printf(
             &r->arena,
-            "These topics are older in this point, because partitions had no leader: %.*s). Those "
+            "These topics are older in this point, because partitions had no leader or too few in-sync "
+            "replicas: %.*s). Those "
             "partitions have only what was uploaded before, and groups' offsets beyond that are lowered.",
             STR(bytes_slice(&names)));
         restore_note(r, "A transaction that wrote to one of those partitions may lack its records there. All "

@@ -17,8 +17,8 @@ request
     # The newest restore point that is known to be complete, as struct complete_point in broker/node/bucket_health.h.
     PointState  int8   0+  tag=2 default=-1
     PointAgeMs  int64  0+  tag=3
-    # With the survey and the hold: the partitions without a leader that the point does without, sorted. No step waits for their markers.
-    Skipped  []Skipped 0+  tag=4
+    # With the survey and the hold: the users' partitions that can't commit, sorted. No step waits for their markers.
+    Skippable  []Skippable 0+  tag=4
         TopicId    uuid   0+
         Index      int32  0+
 
@@ -36,3 +36,7 @@ response
         Amendments   int32        0+
         ErrorCode    int16        0+
         IsTrusted    bool         0+
+    # After the hold: those of the skippable partitions that lack the marker of a commit. The point must do without them.
+    Unmarked         []Unmarked   0+  tag=0
+        TopicId      uuid         0+
+        Index        int32        0+

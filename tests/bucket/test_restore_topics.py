@@ -284,10 +284,58 @@ def test_a_partition_without_a_leader_sets_no_other_topic_back(start_cluster, bu
     burn_down(old)
 
     output = " ".join(new.weir("restore --yes", "--cluster-id", old.id).stdout.split())
-    assert "are older in this point, because partitions had no leader: stale (partition 0)." in output
+    assert "are older in this point, because partitions had no leader or too few in-sync replicas: stale (partition 0)." in output
     assert "A transaction that wrote to one of those partitions may lack its records there" in output
     assert (numbers(new, "fresh"), numbers(new, "stale")) == ([0, 1], [0, 1, 2])
     assert committed(new, "g", "stale") in (4, 5)  # the end, before or after the marker that aborts the open transaction
+
+
+def test_a_new_leader_that_lacks_in_sync_replicas_sets_no_other_topic_back(start_cluster, bucket):
+    """The leader has a record that can't commit, so after a restart it never learns its high watermark."""
+    cluster = start_cluster(*QUICK)
+    clients.create_topic(cluster, "stale", assignment=[[2, 3]], config={"min.insync.replicas": 2})
+    clients.create_topic(cluster, "fresh", assignment=[[1]])
+    write(cluster, "stale", range(3))
+    await_point(bucket, cluster)
+    cluster.node(3).stop()
+    producer = clients.producer(cluster.node(2), {"acks": 1, "enable.idempotence": False})
+    producer.produce("stale", "3")
+    assert producer.flush(LIMIT) == 0
+    cluster.node(2).stop()
+    cluster.node(2).start()
+    until("a leader of stale-0", lambda: clients.leader_of(cluster, "stale", 0) is cluster.node(2))
+    write(cluster.node(1), "fresh", range(2))
+    await_point(bucket, cluster)
+    assert "stale (partition 0)" in " ".join(cluster.node(1).weir("restore --dry-run --topic stale --as old").stdout.split())
+    cluster.node(1).weir("restore --yes --topic fresh --as copy")
+    assert numbers(cluster.node(1), "copy") == [0, 1]
+
+
+def test_a_commit_that_lacks_in_sync_replicas_sets_no_other_topic_back(start_cluster, bucket):
+    """Two topics fall below min.insync.replicas. Only the one that lacks the commit's marker is older."""
+    old, new = start_cluster(*QUICK), start_cluster(*QUICK, *ALONE, nodes=1)
+    for topic in "stale", "idle":
+        clients.create_topic(old, topic, assignment=[[2, 3]], config={"min.insync.replicas": 2})
+    clients.create_topic(old, "fresh", 1, 3)
+    write(old, "idle", range(3))
+    write(old, "stale", range(3))
+    producer = clients.producer(old, {"transactional.id": "careless"})
+    producer.init_transactions(LIMIT)
+    producer.begin_transaction()
+    producer.produce("stale", "3")
+    producer.produce("fresh", "0")
+    assert producer.flush(LIMIT) == 0
+    await_point(bucket, old)
+    old.node(3).stop()
+    producer.commit_transaction(LIMIT)
+    write(old, "fresh", [1])
+    await_point(bucket, old)
+    burn_down(old)
+
+    output = " ".join(new.weir("restore --yes", "--cluster-id", old.id).stdout.split())
+    assert "too few in-sync replicas: stale (partition 0)." in output
+    assert "A transaction that wrote to one of those partitions may lack its records there" in output
+    assert [numbers(new, topic) for topic in ("fresh", "stale", "idle")] == [[0, 1], [0, 1, 2], [0, 1, 2]]
 
 
 def test_the_plan_names_the_point_that_has_what_a_stale_partition_lacks(start_cluster, bucket):

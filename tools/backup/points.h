@@ -1,7 +1,7 @@
 /* Lists the restore points in a cluster's folder of the bucket, and chooses one of them. Each choice takes
  * only a few requests, however many points there are. A *partial* point lacks the newest records of some
  * partitions; any other point is *complete*. A point is *usable* if it is complete, or partial only because
- * users' partitions had no leader (bucket/format/point.h).
+ * users' partitions couldn't commit (bucket/format/point.h).
  *
  * Loop:   the main thread.
  * Memory: from the tool's arena.

@@ -59,6 +59,13 @@ enum err partitions_log_status(struct partitions *ps, const struct image_topic *
     return partition_start_is_unconfirmed(p) ? E_REPLICA_NOT_AVAILABLE : E_OK;
 }
 
+bool partition_can_commit(const struct image_topic *topic, const struct image_partition *ip, int32_t min_isr)
+{
+    if (ip->leader < 0)
+        return false;
+    return ip->n_isr >= min_isr || ip->n_isr >= move_limit_min_isr(topic, ip, min_isr);
+}
+
 void partitions_hold_removals(struct serving_loop *owner, bool is_on)
 {
     store_hold_removals(owner->store, is_on);

@@ -32,6 +32,10 @@ struct log_status partition_log_status(const struct partition *p);
 enum err partitions_log_status(struct partitions *ps, const struct image_topic *topic,
                                const struct image_partition *ip, struct log_status *out);
 
+/* Returns true if, by its metadata `ip`, the partition has a leader and enough in-sync replicas for
+ * `min_isr`, the topic's min.insync.replicas. Any thread may call this function. */
+bool partition_can_commit(const struct image_topic *topic, const struct image_partition *ip, int32_t min_isr);
+
 /* Pauses the removal of records, so that the backup has time to copy them. While `is_on` is set, no
  * retention, compaction or DeleteRecords begins for the partitions of the event loop `owner`. The caller must
  * limit how long that lasts. */

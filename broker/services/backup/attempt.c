@@ -93,18 +93,19 @@ static void fill_survey(const struct attempt *a, struct attempt_leader *leader, 
     in->lost_tiers.n = lost_tiers.n;
 }
 
-/* Lists the skipped partitions in a leader's request. A commit that waits only for them would never end, so
- * the cut doesn't wait for it. */
-static void list_skipped(const struct attempt *a, struct attempt_leader *leader, struct BackupCutRequest *in)
+/* Lists the partitions that the point may skip in a leader's request. A commit that waits only for them might
+ * never end, so the cut doesn't wait for it. The response to CUT_HOLD names those that lack a marker. */
+static void list_skippable(const struct attempt *a, struct attempt_leader *leader,
+                           struct BackupCutRequest *in)
 {
-    VECTOR(struct BackupCutRequest_Skipped) skipped = {0};
+    VECTOR(struct BackupCutRequest_Skippable) skippable = {0};
 
     each (entry, a->draft->entries)
-        if (entry->is_skipped)
-            *vector_add(&leader->arena, &skipped) =
-                (struct BackupCutRequest_Skipped){entry->chain.saved.topic, entry->chain.saved.index};
-    in->skipped.v = skipped.v;
-    in->skipped.n = skipped.n;
+        if (point_may_skip(entry))
+            *vector_add(&leader->arena, &skippable) =
+                (struct BackupCutRequest_Skippable){entry->chain.saved.topic, entry->chain.saved.index};
+    in->skippable.v = skippable.v;
+    in->skippable.n = skippable.n;
 }
 
 /* Prepares the BackupCut requests for one step. The stage `then` runs when all leaders have responded. */
@@ -125,7 +126,7 @@ static enum attempt_need send_step(struct attempt *a, enum cut_step step,
         if (step == CUT_SURVEY)
             fill_survey(a, leader, in);
         if (step == CUT_SURVEY || step == CUT_HOLD)
-            list_skipped(a, leader, in);
+            list_skippable(a, leader, in);
         leader->call.in = in;
         /* The response may have twice as many partitions as the draft knows, because topics may be new. */
         leader->call.response_more =
@@ -173,7 +174,6 @@ static enum attempt_need begin(struct attempt *a)
     each (entry, a->draft->entries) {
         entry->has_failed = false;
         entry->is_skipped = false;
-        (void)attempt_skip_if_leaderless(entry);
         if (draft_entry_lacks_tiered_records(entry, image))
             blame_lost_tier(a, entry);
     }
@@ -401,8 +401,8 @@ static void explain_stale(struct attempt *a, const struct draft_entry *entry)
     if (!entry->is_skipped || draft_entry_lacks_tiered_records(entry, a->metadata->image))
         attempt_blame_partition(a, entry, SLICE("the bucket lacks some of its records"));
     else if (!a->skipped[0])
-        snprintf(a->skipped, sizeof(a->skipped), "%.*s-%d has no leader",
-                 STR(attempt_topic_name(a, p->topic)), p->index);
+        snprintf(a->skipped, sizeof(a->skipped), "%.*s-%d %s", STR(attempt_topic_name(a, p->topic)), p->index,
+                 entry->leader < 0 ? "has no leader" : "has too few in-sync replicas");
 }
 
 /* Writes the draft into the bucket, as a restore point or only as a draft. Returns false after an error. */

@@ -12,8 +12,9 @@
  * ends early, unless `may_be_partial` is set. In that case it goes on without the partitions and the brokers
  * that have failed.
  *
- * A partition of a user's topic that has no leader is no problem, but is "skipped". The attempt goes on as for
- * a complete point, and writes a nearly complete one (bucket/format/point.h).
+ * A user's partition that fails while it can't commit, for want of a leader or of in-sync replicas, is no
+ * problem, but is "skipped". The attempt goes on as for a complete point, and writes a nearly complete one
+ * (bucket/format/point.h).
  *
  * Loop:   a thread of the pool, because the stages walk all partitions, and wait for the bucket.
  * Always:

@@ -24,6 +24,13 @@ static inline bool point_needs(const struct draft_entry *entry)
     return entry->keeps_records || entry->step == CUT_HOLD;
 }
 
+/* Returns true if a nearly complete point may do without this partition: it belongs to a user's topic, and
+ * can't commit. Such a partition may fail for as long as a machine is down. */
+static inline bool point_may_skip(const struct draft_entry *entry)
+{
+    return entry->step == CUT_DATA && !entry->can_commit;
+}
+
 /* Returns bucket.grace.ms, capped so that it doesn't overflow in nanoseconds. */
 static inline int64_t attempt_grace_ms(const struct attempt *a)
 {
@@ -48,9 +55,6 @@ void attempt_fail(struct attempt *a, const char *format, ...) __attribute__((for
 /* Note a problem that names the partition or the broker. The partition or the broker still takes part. */
 void attempt_blame_partition(struct attempt *a, const struct draft_entry *entry, struct slice why);
 void attempt_blame_broker(struct attempt *a, const struct attempt_leader *leader, struct slice why);
-/* Skips the partition for the rest of this attempt, if it belongs to a user's topic and has no leader. Returns
- * false for any other partition. */
-bool attempt_skip_if_leaderless(struct draft_entry *entry);
 /* Stops the partition's uploads in this attempt. That is a problem only if the point needs the partition, and
  * can't skip it. */
 void attempt_fail_partition(struct attempt *a, struct draft_entry *entry, struct slice why);

@@ -93,24 +93,18 @@ void attempt_blame_partition(struct attempt *a, const struct draft_entry *entry,
                      STR(why));
 }
 
-bool attempt_skip_if_leaderless(struct draft_entry *entry)
-{
-    if (entry->leader >= 0 || entry->step != CUT_DATA)
-        return false;
-    /* The partition must stay stale even if it gets a leader during the cut, because the cut doesn't wait for
-     * its markers. */
-    entry->is_skipped = true;
-    entry->has_failed = true;
-    return true;
-}
-
 void attempt_fail_partition(struct attempt *a, struct draft_entry *entry, struct slice why)
 {
     entry->may_copy = false;
-    if (attempt_skip_if_leaderless(entry) || !point_needs(entry))
-        return;
-    entry->has_failed = true;
-    attempt_blame_partition(a, entry, why);
+    if (point_may_skip(entry)) {
+        /* The partition must stay stale even if it recovers during the cut, because the cut doesn't wait for
+         * its markers. */
+        entry->is_skipped = true;
+        entry->has_failed = true;
+    } else if (point_needs(entry)) {
+        entry->has_failed = true;
+        attempt_blame_partition(a, entry, why);
+    }
 }
 
 void attempt_blame_broker(struct attempt *a, const struct attempt_leader *leader, struct slice why)

@@ -118,6 +118,14 @@ static void take_response(struct attempt *a, struct attempt_leader *leader)
     else if (out->error_code)
         attempt_fail_broker(a, leader, attempt_error_text(out->error_code, out->error_message));
 
+    /* The other partitions of those commits have their markers, so the point would have half a transaction
+     * if it didn't call these partitions stale. */
+    each (unmarked, out->unmarked) {
+        struct draft_entry *entry = draft_find(a->draft, unmarked->topic_id, unmarked->index);
+
+        if (entry)
+            attempt_fail_partition(a, entry, SLICE("it lacks the marker of a commit"));
+    }
     each (reported, out->partitions) {
         struct draft_entry *entry = draft_find(a->draft, reported->topic_id, reported->index);
 

@@ -49,6 +49,8 @@ struct cut_shard {
     const struct image_topic *topic; /* the topic that is being reported; NULL between topics */
     struct image_partitions partitions;
     VECTOR(struct BackupCutResponse_Partition) reported;
+    /* For each of in->skippable, whether it lacks the marker of a commit. NULL until CUT_HOLD has succeeded. */
+    bool *is_unmarked;
     const char *problem; /* why the commits couldn't be held; NULL if they could */
 };
 
@@ -179,24 +181,40 @@ static void note_survey(struct serving_loop *owner, const struct BackupCutReques
     }
 }
 
-static int compare_skipped(const void *a, const void *b)
+static int compare_skippable(const void *a, const void *b)
 {
-    const struct BackupCutRequest_Skipped *x = a, *y = b;
+    const struct BackupCutRequest_Skippable *x = a, *y = b;
 
     return compare_uuids(&x->topic_id, &y->topic_id) ?: (x->index > y->index) - (x->index < y->index);
 }
 
-/* Implements partition_test. The owner's list decides, and not whether the partition has a leader in this
- * loop's image: the point may do without a marker only where it calls the partition stale. */
-static bool is_skipped(const void *arg, struct slice topic, int32_t index)
+/* Implements partition_test. The owner's list decides, and not the partition's state in this loop's image: the
+ * point may do without a marker only where it can call the partition stale. Once s->is_unmarked exists, the
+ * partitions that pass are noted there. */
+static bool is_skippable(const void *arg, struct slice topic, int32_t index)
 {
     const struct cut_shard *s = arg;
     const struct image_topic *t = image_topic_by_name(s->shard->owner->image, topic);
 
-    if (!t || s->in->skipped.n <= 0)
+    if (!t || s->in->skippable.n <= 0)
         return false;
-    return bsearch(&(struct BackupCutRequest_Skipped){t->id, index}, s->in->skipped.v,
-                   (size_t)s->in->skipped.n, sizeof(*s->in->skipped.v), compare_skipped);
+    const struct BackupCutRequest_Skippable *found =
+        bsearch(&(struct BackupCutRequest_Skippable){t->id, index}, s->in->skippable.v,
+                (size_t)s->in->skippable.n, sizeof(*s->in->skippable.v), compare_skippable);
+
+    if (found && s->is_unmarked)
+        s->is_unmarked[found - s->in->skippable.v] = true;
+    return found;
+}
+
+/* Notes the partitions whose markers the commits still lack. Call it when no commit counts as under way, so
+ * that all those partitions are skippable. */
+static void note_unmarked(struct cut_shard *s)
+{
+    if (s->in->skippable.n <= 0)
+        return;
+    s->is_unmarked = arena_array(&s->shard->arena, bool, s->in->skippable.n);
+    (void)commits_describe(s->shard->owner, is_skippable, s);
 }
 
 static void blame_transaction(struct cut_shard *s, struct slice id)
@@ -214,7 +232,7 @@ static void take_step(struct shard *shard)
 
     *s = (struct cut_shard){.shard = shard, .in = in, .poll.fire = await_commits};
     list_init(&s->poll.link);
-    const struct commits commits = commits_describe(shard->owner, is_skipped, s);
+    const struct commits commits = commits_describe(shard->owner, is_skippable, s);
     switch (in->step) {
     case CUT_SURVEY:
         note_survey(shard->owner, in);
@@ -260,11 +278,12 @@ static void await_commits(struct timer *poll)
 {
     struct cut_shard *s = container_of(poll, struct cut_shard, poll);
     struct serving_loop *owner = s->shard->owner;
-    const struct commits commits = commits_describe(owner, is_skipped, s);
+    const struct commits commits = commits_describe(owner, is_skippable, s);
 
     if (!commits.oldest_id.p) {
         owner->cut_holds->quiet_attempt = s->in->attempt;
         owner->cut_holds->n_commits = commits.n_begun;
+        note_unmarked(s);
         report_partitions(s);
     } else if (owner->cut_holds->commits.is_on) {
         timer_set(owner->loop, poll, loop_now(owner->loop) + COMMITS_POLL_NS);
@@ -352,6 +371,30 @@ static void report_partition(struct cut_shard *s, const struct image_partition *
                                              .is_trusted = log.is_trusted};
 }
 
+/* Lists each skippable partition in which a commit of any serving loop lacks its marker. */
+static void list_unmarked(struct scatter *scatter)
+{
+    struct request *r = scatter->request;
+    const struct BackupCutRequest *in = r->in;
+    struct BackupCutResponse *out = r->out;
+    VECTOR(struct BackupCutResponse_Unmarked) unmarked = {0};
+
+    for (int i = 0; i < in->skippable.n; i++) {
+        bool is_unmarked = false;
+
+        scatter_each_shard (shard, scatter) {
+            const struct cut_shard *s = shard->state;
+
+            is_unmarked |= s->is_unmarked && s->is_unmarked[i];
+        }
+        if (is_unmarked)
+            *vector_add(&r->arena, &unmarked) =
+                (struct BackupCutResponse_Unmarked){in->skippable.v[i].topic_id, in->skippable.v[i].index};
+    }
+    out->unmarked.v = unmarked.v;
+    out->unmarked.n = unmarked.n;
+}
+
 /* Back on the request's loop, joins the partitions that all serving loops have reported. */
 static void respond(struct scatter *scatter)
 {
@@ -372,5 +415,6 @@ static void respond(struct scatter *scatter)
             out->error_message = SLICE(s->problem);
         }
     }
+    list_unmarked(scatter);
     request_respond(r);
 }

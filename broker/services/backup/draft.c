@@ -65,6 +65,8 @@ static void follow_topic(struct draft *d, int n_sorted, const struct published *
                          const struct image_topic *t)
 {
     const bool keeps_records = setting_bool(settings_of(p->config, p->image, t->name), T_backup_enable);
+    const int32_t min_isr =
+        (int32_t)setting_int(settings_of(p->config, p->image, t->name), T_min_insync_replicas);
     const enum cut_step step = cut_step_of(t->name);
     const struct image_partition *ip;
     struct log_config settings;
@@ -83,6 +85,7 @@ static void follow_topic(struct draft *d, int n_sorted, const struct published *
         entry->leader_epoch = ip->leader_epoch;
         entry->step = step;
         entry->lifetime = lifetime;
+        entry->can_commit = partition_can_commit(t, ip, min_isr);
         entry->keeps_records = keeps_records;
         entry->lost_tier_end = 0;
     }

@@ -30,13 +30,14 @@ struct draft_entry {
     int32_t leader, leader_epoch;
     uint8_t step;       /* the enum cut_step in which the leader reports this partition's offsets */
     uint8_t lifetime;   /* how long the topic keeps its records, as an enum lifetime (chain.h) */
+    bool can_commit;    /* the partition has a leader, and isn't below min.insync.replicas */
     bool keeps_records; /* the topic's setting backup.enable */
     /* The partition's progress in the current attempt to write a restore point (attempt.c). */
     bool may_copy; /* the leader has reported the partition's offsets, and nothing has failed since */
     /* The restore point needs this partition, and chain.goal has the offsets chosen for that point. */
     bool is_cut;
     bool has_failed; /* the partition has failed in this attempt, so the point can't be complete */
-    /* The partition belongs to a user's topic, and had no leader in this attempt. It has failed, but the point
+    /* The partition belongs to a user's topic, and has failed while it couldn't commit. The point
      * can still be nearly complete (bucket/format/point.h). */
     bool is_skipped;
 };

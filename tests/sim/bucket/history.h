@@ -80,7 +80,7 @@ struct known_log {
     struct uuid id;
     int32_t leader, epoch;
     int64_t created_ns, elected_ns, deleted_ns;
-    int64_t leaderless_until_ns; /* 0: it has always had a leader; NEVER: it has none now */
+    int64_t stuck_until_ns; /* until when it couldn't commit; 0: it always could; NEVER: it can't now */
     int64_t tier_start, tier_end, tier_removed_ns;
     int64_t left_out_until_ns; /* by backup.enable=false; NEVER: it still is */
     VECTOR(struct past_upload) uploads;

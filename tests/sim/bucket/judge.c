@@ -140,10 +140,22 @@ static void read_partition(struct bucket_history *h, const struct image_topic *t
     if (!p || (p->leader == log->leader && p->leader_epoch == log->epoch))
         return;
     history_tell(h, log->name, "leader %d in epoch %d", p->leader, p->leader_epoch);
-    log->leaderless_until_ns = p->leader < 0 ? NEVER : min(log->leaderless_until_ns, sim_now(h->s));
     log->leader = p->leader;
     log->epoch = p->leader_epoch;
     log->elected_ns = sim_now(h->s);
+}
+
+/* A topic without its own min.insync.replicas has the cluster's, which is at most 2. */
+static bool can_commit(const struct image *image, const struct known_log *log)
+{
+    const struct image_topic *t = image_topic_by_id(image, log->id);
+    const struct image_partition *p = t ? image_partition(t, log->index) : NULL;
+
+    if (!p)
+        return true;
+    const int min_isr =
+        slice_is(image_config(image, CONFIG_TOPIC, t->name, "min.insync.replicas"), "1") ? 1 : 2;
+    return p->leader >= 0 && p->n_isr >= min(min_isr, p->n_replicas);
 }
 
 static void read_settings(struct bucket_judge *j, const struct image *image)
@@ -158,6 +170,8 @@ static void read_settings(struct bucket_judge *j, const struct image *image)
         struct known_log *log = j->history->logs.v[i];
         const struct slice topic = SLICE(history_topic_name(log->topic));
 
+        log->stuck_until_ns =
+            can_commit(image, log) ? min(log->stuck_until_ns, sim_now(j->history->s)) : NEVER;
         if (log->deleted_ns == NEVER &&
             slice_is(image_config(image, CONFIG_TOPIC, topic, "backup.enable"), "false"))
             log->left_out_until_ns = NEVER;
@@ -298,12 +312,11 @@ static void check_stale_partitions(const struct bucket_judge *j, const struct ju
 {
     each (in, p->root.partitions) {
         const struct known_log *log = history_find_log(j->history, in->topic, in->index);
-        const bool has_lacked_leader =
-            log && log->leaderless_until_ns > max(p->began_ns - j->grace_ms * NS_PER_MS, 0);
+        const bool was_stuck = log && log->stuck_until_ns > max(p->began_ns - j->grace_ms * NS_PER_MS, 0);
 
-        DEMAND(j->history, log ? log->name : "points", !in->is_stale || has_lacked_leader,
+        DEMAND(j->history, log ? log->name : "points", !in->is_stale || was_stuck,
                "%s counts as nearly complete, but %s is stale in it", p->root.name,
-               log ? "this partition, which has had a leader," : "an internal topic");
+               log ? "this partition, which could commit," : "an internal topic");
     }
 }
 

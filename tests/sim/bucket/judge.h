@@ -11,7 +11,7 @@
  *          7. a replica deletes no last copy of tiered records whose object was lost before that replica had read it
  *          8. a cluster that finds the points of an earlier one with its id begins a new lineage, and removes nothing of those points
  *          9. no point is complete while the cluster is being restored
- *         10. in a nearly complete point, only partitions of users' topics are stale, and only those that have just had no leader
+ *         10. in a nearly complete point, only partitions of users' topics are stale, and only those that have just had no leader, or too few in-sync replicas
  *
  * An object is harmed if the bucket has lost, archived or hidden it. No sweeper can see what lies behind a harmed point, receipt, page or
  * catalog, so such a point is no root any more. A tier always is.

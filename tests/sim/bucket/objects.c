@@ -171,8 +171,9 @@ static void read_version_2(struct document *d)
     const struct slice why = take(d, take32(d));
 
     root->is_partial = why.len > 0;
-    root->needs_request = root->is_partial &&
-                          !slice_eq(why, SLICE("some partitions had no leader, and nothing else is missing"));
+    root->needs_request =
+        root->is_partial &&
+        !slice_eq(why, SLICE("some partitions couldn't commit, and nothing else is missing"));
     (void)take(d, ID_BYTES);
     for (int64_t n = take32(d); n > 0; n--) {
         const int64_t at = take32(d);

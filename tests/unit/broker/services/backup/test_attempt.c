@@ -525,6 +525,48 @@ BUCKET_TEST(backup_attempt, skips_a_partition_without_a_leader)
     }
 }
 
+/* Adds a topic whose second replica isn't in sync. */
+static void add_topic_with_one_copy(const char *name, const char *min_isr)
+{
+    add_topic(name, 1, 10);
+    struct record_partition_change change = partition_unchanged(x.marks[x.n_topics - 1].topic_id, 0);
+
+    change.replicas = (struct ids){(int32_t[]){LEADER, 3}, 2};
+    change.dirs = (typeof(change.dirs)){(struct uuid[]){{{1}}, {{2}}}, 2};
+    replay((struct meta_record){RECORD_PARTITION_CHANGE, .partition_change = change});
+    set_config(CONFIG_TOPIC, name, "min.insync.replicas", min_isr);
+}
+
+/* Below min.insync.replicas, a new leader's high watermark never becomes certain. Only then is the partition skipped. */
+BUCKET_TEST(backup_attempt, skips_a_partition_below_its_min_isr_if_it_fails)
+{
+    add_topic_with_one_copy("careless", "2");
+    add_topic("t", 1, 10);
+    struct restore_point point = expect_point();
+    CHECK(!point_is_partial(&point));
+
+    x.marks[0].error_code = err_wire(E_OFFSET_NOT_AVAILABLE);
+    x.marks[1].end_offset++;
+    point = expect_point();
+    const struct point_partition *p = point.partitions.v;
+    CHECK(point_is_nearly_complete(&point));
+    CHECK_EQ(x.n_holds, 2);
+    CHECK(p[0].is_stale && p[0].end == 10 && !p[1].is_stale && p[1].end == 11);
+    CHECK_STR(x.attempt.skipped, "careless-0 has too few in-sync replicas");
+
+    set_config(CONFIG_TOPIC, "careless", "min.insync.replicas", "1");
+    expect_problem("its new leader waits for the followers");
+    end_owner();
+}
+
+BUCKET_TEST(backup_attempt, skips_no_internal_partition_below_its_min_isr)
+{
+    add_topic_with_one_copy("__consumer_offsets", "2");
+    x.marks[0].error_code = err_wire(E_OFFSET_NOT_AVAILABLE);
+    expect_problem("its new leader waits for the followers");
+    end_owner();
+}
+
 static void elect_leader_at_hold(enum cut_step step, struct BackupCutResponse *out)
 {
     if (step == CUT_HOLD)

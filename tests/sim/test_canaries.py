@@ -24,7 +24,7 @@ def test_every_canary_still_fits_the_product():
 def test_every_canary_names_a_unit_test_that_exists():
     """Otherwise only `make soak` would notice that a test was renamed."""
     sources = "".join(path.read_text() for path in (ROOT / "tests/unit").rglob("test_*.c"))
-    names = "\n".join("/".join(found) for found in re.findall(r"(?m)^TEST\w*\((\w+),\s*(\w+)", sources))
+    names = "\n".join("/".join(found) for found in re.findall(r"(?m)^\w*TEST\w*\((\w+),\s*(\w+)", sources))
     assert [c.name for c in CANARIES if c.scenario == "unit" and "/".join(c.within.split("/")[:2]) not in names] == []
 
 

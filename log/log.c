@@ -279,6 +279,7 @@ enum err log_load(struct log *log, const struct log_start *from)
         err = kept_log_take_back(log->env->io, log->dir->path, from->deleted_id, log->name, log->topic_id);
     if (!err)
         err = log_recover(log, from);
+    log->lacks_kept_log = !uuid_is_zero(from->deleted_id) && !log->dir_exists;
     log->opening = NULL;
     log->state = err ? LOG_UNLOADED : LOG_OPEN;
     /* Two errors are no fault of the disk, and go to the caller unchanged: see log_open(). */
@@ -288,6 +289,11 @@ enum err log_load(struct log *log, const struct log_start *from)
         log_clear(log);
     log_assert_valid(log);
     return err;
+}
+
+bool log_lacks_kept_log(const struct log *log)
+{
+    return log->lacks_kept_log;
 }
 
 bool log_is_loaded(const struct log *log)

@@ -192,6 +192,8 @@ bool log_is_lent(const struct log *log);    /* another thread is using the log's
 const struct log_config *log_settings(const struct log *log);
 const struct epochs *log_epochs(const struct log *log);
 const struct producers *log_producers(const struct log *log);
+/* True if the log was to be taken back for an undeletion (log_start.deleted_id), but its directory was gone. */
+bool log_lacks_kept_log(const struct log *log);
 /* True if the log's topic was undeleted before `leader_epoch`, and has no batch of this producer since. The log
  * then accepts any sequence number from the producer. */
 bool log_has_forgotten_producer(const struct log *log, int32_t leader_epoch, int64_t producer_id);

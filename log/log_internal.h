@@ -171,8 +171,9 @@ struct log {
     /* The producer state may lack batches, because the log was damaged when it was loaded. */
     bool producers_missed : 1;
     /* What has yet to be written or synced to the disk. */
-    bool dir_exists : 1;   /* the partition directory exists */
-    bool epochs_dirty : 1; /* the next LOG_SYNC_ALL has to write leader-epoch-checkpoint */
+    bool dir_exists : 1;     /* the partition directory exists */
+    bool lacks_kept_log : 1; /* see log_lacks_kept_log() */
+    bool epochs_dirty : 1;   /* the next LOG_SYNC_ALL has to write leader-epoch-checkpoint */
     /* The first segment's directory entry isn't synced, so a power cut may lose that segment. See
      * log_roll(). */
     bool first_name_unsynced : 1;

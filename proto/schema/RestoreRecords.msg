@@ -5,6 +5,7 @@
 # With a Probe, which is a reference to an object (bucket/format/object.h), the broker only looks for that object in its own folder.
 # ProbeFailure says why it hasn't found the object.
 # With OnlyDescribes, nothing changes. A leader that knows the flag sets IsDescribed, and lists the transactions that it would abort.
+# LacksKeptLog says that the files of an undeleted partition were gone when its leader was to take them back.
 # With AcceptsLoss, a log that ends before EndOffset counts as complete, and its leader warns of that.
 api RestoreRecords key=28690 versions=0 flexible=0+ listeners=broker
 
@@ -30,4 +31,5 @@ response
         OpenTransactions  []OpenTransaction  0+  tag=1
             ProducerId    int64              0+  entity=producerId
             FirstOffset   int64              0+
+        LacksKeptLog      bool               0+  tag=2
     ProbeFailure    string?      0+  tag=0 default=null

@@ -1,6 +1,9 @@
 """`weir topics undelete`, `deleted` and `purge`, against real nodes."""
+import base64
 import os
+import re
 import shutil
+import struct
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -16,6 +19,7 @@ from tools.support import write_json
 pytestmark = pytest.mark.asan
 
 PARTITIONS = 3
+UNDELETE_TOPIC = 28700
 
 
 def write(brokers, topic, count, partitions=range(PARTITIONS), producer=None, size=0):
@@ -189,6 +193,23 @@ def test_a_shortened_only_log_keeps_the_topic_closed(node):
     assert node.json("topics list-deleted")[0]["state"] == "being undeleted as orders"
     assert "has lost the offsets" in node.weir("topics undelete", "orders", "--accept-loss").stderr
     assert "may lack acknowledged records: orders-0" in node.weir("events").stdout
+
+
+def test_files_that_vanish_during_an_undeletion_keep_the_topic_closed(node):
+    """A broker that has restarted knows no end offset of its log, and may remove the log for space just after it has reported it."""
+    clients.create_topic(node, "orders")
+    write(node, "orders", 10, partitions=[0])
+    delete(node, "orders")
+    shutil.rmtree(*until("the log is kept", lambda: kept_logs(node)))
+
+    def uuid(text):
+        return base64.urlsafe_b64decode(text + "==")
+
+    directory = re.search(r"directory.id=(.*)", (node.data / "meta.properties").read_text())[1]
+    reported = struct.pack(">ii16sqb", 0, 1, uuid(directory), -1, 0)
+    begin = b"\1" + uuid(node.json("topics list-deleted")[0]["id"]) + b"\7orders\0\0\0\0\2" + reported + b"\0"
+    wire.Connection(node.bootstrap).exchange(wire.request(UNDELETE_TOPIC, 0, begin, flexible=True))
+    assert "were removed while it was being undeleted" in node.weir("topics undelete", "orders", code=1).stderr
 
 
 def test_deleted_records_stay_deleted(node, tmp_path):

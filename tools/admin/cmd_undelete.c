@@ -195,6 +195,13 @@ static void check_partition(struct undeletion *u, const struct RestoreRecordsReq
 {
     struct tool *t = u->t;
 
+    if (found->lacks_kept_log && !u->accepts_loss) {
+        tool_fail(t,
+                  "the files of partition %d were removed while it was being undeleted, so its records may "
+                  "be missing. %.*s stays closed to clients. The same command with --accept-loss opens it",
+                  asked->index, STR(u->name));
+        return;
+    }
     if (found->next_offset < asked->end_offset && !u->accepts_loss) {
         tool_fail(
             t,

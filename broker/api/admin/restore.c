@@ -57,6 +57,7 @@ static enum err describe_part(struct shard *shard, const struct partition *p,
             out->open_transactions.v[out->open_transactions.n++] =
                 (struct RestoreRecordsResponse_OpenTransaction){all->rows[i].id, all->rows[i].txn_first};
     out->is_described = true;
+    out->lacks_kept_log = partition_lacks_kept_log(p);
     return E_OK;
 }
 
@@ -65,10 +66,10 @@ static void accept_short_log(const struct serving_loop *owner, const struct part
 {
     const struct image_topic *topic = image_topic_by_id(owner->image, part->item.id.topic_id);
 
-    if (!topic || partition_end(p) >= part->goal.end)
+    if (!topic || (partition_end(p) >= part->goal.end && !partition_lacks_kept_log(p)))
         return;
     TRACE(owner->node->io, undeleted_with_loss, STR(topic->name), part->item.id.index);
-    part->goal.end = partition_end(p);
+    part->goal.end = min(part->goal.end, partition_end(p));
 }
 
 /* Appends the restored batches to one partition, and waits until its followers have them. */

@@ -142,6 +142,11 @@ enum err partition_restore(struct partitions *ps, struct partition *p, struct of
     return finish(ps, p);
 }
 
+bool partition_lacks_kept_log(const struct partition *p)
+{
+    return log_lacks_kept_log(p->log);
+}
+
 bool partition_is_restored(const struct partition *p, struct offset_range goal)
 {
     const int64_t end = log_end(p->log);

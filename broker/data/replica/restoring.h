@@ -37,6 +37,9 @@ static inline enum err partition_find_open(struct partitions *ps, const struct p
  * - E_NOT_ENOUGH_REPLICAS, or an error of partition_append(). */
 enum err partition_restore(struct partitions *ps, struct partition *p, struct offset_range goal,
                            struct slice batches);
+/* Returns true if the topic is being undeleted, and this replica's files were gone when it was to take them back,
+ * although its broker had reported them. */
+bool partition_lacks_kept_log(const struct partition *p);
 /* Returns true if all replicas in the ISR have the offsets `goal`, and the leader has synced them to its
  * disk. */
 bool partition_is_restored(const struct partition *p, struct offset_range goal);

@@ -150,7 +150,7 @@ __attribute__((noinline)) static void encrypt_next_record(struct tls_link *l)
 {
     const struct part *p = &l->head->v[l->part];
     uint8_t copied[RECORD];
-    struct slice record = slice_of(copied, 0);
+    struct slice record = {.p = copied};
 
     if (!p->file && p->mem.len - l->off >= RECORD) {
         record = slice_of(p->mem.p + l->off, RECORD);

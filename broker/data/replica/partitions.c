@@ -179,6 +179,7 @@ static void on_truncated(struct exclusive_job *job, enum err err)
         ASSERT(p->n_truncations > 0 && p->rep.role != ROLE_LEADER);
         p->n_truncations--;
         p->from_disk.end = min(p->from_disk.end, log_end(p->log));
+        p->from_disk.first = min(p->from_disk.first, log_start(p->log));
         store_truncated(t->ps->store, p->open, t->call);
         /* The replica may lead next, and a leader's high watermark is never below its log's start. */
         if (replication_follow_leader_hw(&p->rep, log_start(p->log)))

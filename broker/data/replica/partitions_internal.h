@@ -200,7 +200,8 @@ struct partition {
     int n_truncations;
     bool throttled_leader;   /* true if leader.replication.throttled.replicas names this replica */
     bool throttled_follower; /* true if follower.replication.throttled.replicas names this replica */
-    /* The log's start and end offsets when the log was loaded. A truncation lowers the end. */
+    /* The log's start and end offsets when the log was loaded. A truncation lowers the end, and also the
+     * start if it goes back that far. */
     struct offset_range from_disk;
     uint32_t n_corrections; /* how often missing records were found in the log, or a copy has replaced it */
     /* The records before this offset were deleted on purpose: DeleteRecords has named the offset, or another

@@ -346,6 +346,28 @@ TEST(unverified_logs, nobody_takes_a_start_that_is_not_confirmed)
     three_nodes_drop(&w);
 }
 
+/* A follower's disk has kept only an empty segment, which begins within a batch of the leader. The follower moves its start to that
+ * batch, but that explains no start, so the follower also copies the earlier records. */
+TEST(unverified_logs, moving_the_start_to_a_batch_confirms_no_start)
+{
+    struct three_nodes w;
+
+    three_nodes_init(&w, 1);
+    const struct uuid topic = three_nodes_topic(&w, 1, N, "message.timestamp.type", "LogAppendTime");
+
+    for (int i = 0; i < 2; i++, three_nodes_run(&w, 2000))
+        three_nodes_produce(&w, 0, topic, 0, 2);
+    three_nodes_stop(&w, 1);
+    remove_segment(&w, 1, 0);
+    CHECK_OK(sim_file_put(w.sim, 2, SEGMENT(3), "", 0));
+    three_nodes_remove_files(&w, 1, "checkpoint");
+    start_unverified(&w, 1);
+    settle(&w);
+    CHECK(is_verified(&w, 1));
+    CHECK_EQ(stored_bytes(&w, 1), stored_bytes(&w, 0));
+    three_nodes_drop(&w);
+}
+
 /* A leader has appended two records while its only follower was down. Then its disk loses all but the last of them, so its log is the
  * longest and begins after the follower's end. The lost record wasn't committed, so the follower takes over without an operator. */
 TEST(unverified_logs, a_start_from_lost_files_proves_no_commit)

@@ -356,7 +356,7 @@ static void set_add(struct deleted_topics *d, struct map *set, struct slice key)
         map_put(set, arena_copy(&d->arena, key), d);
 }
 
-void log_dirs_note_deleted(struct log_dirs *all, const struct image_topic *topic)
+static void note_deleted(struct log_dirs *all, struct uuid id, struct slice name)
 {
     struct deleted_topics *d = all->deleted;
 
@@ -369,8 +369,23 @@ void log_dirs_note_deleted(struct log_dirs *all, const struct image_topic *topic
         map_init(&d->ids, all->heap, seed);
         map_init(&d->names, all->heap, seed);
     }
-    set_add(d, &d->ids, slice_of(&topic->id, sizeof(topic->id)));
-    set_add(d, &d->names, topic->name);
+    set_add(d, &d->ids, slice_of(&id, sizeof(id)));
+    set_add(d, &d->names, name);
+}
+
+void log_dirs_note_deleted(struct log_dirs *all, const struct image_topic *topic)
+{
+    note_deleted(all, topic->id, topic->name);
+}
+
+/* A snapshot may have taken the place of the record that deleted a topic. If the topic can still be undeleted,
+ * the image proves the deletion too. */
+static void note_undeletable_topics(struct log_dirs *all, const struct image *image)
+{
+    struct image_deleted_topics topics = image_deleted_topics_all(image);
+
+    for (const struct image_deleted_topic *d; (d = image_deleted_topics_next(&topics));)
+        note_deleted(all, d->id, d->name);
 }
 
 static void forget_deleted_topics(struct log_dirs *all)
@@ -842,6 +857,7 @@ void log_dirs_find_partitions(struct log_dirs *all, struct node *node, const str
 
     arena_init(&s.arena, all->heap, SIZE_MAX);
     checkpoints_open(&s);
+    note_undeletable_topics(all, image);
     for (s.dir = 0; s.dir < all->n; s.dir++) {
         if (!all->dirs[s.dir].offline)
             find_partitions_in_dir(&s);

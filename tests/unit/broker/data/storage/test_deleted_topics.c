@@ -226,14 +226,9 @@ static void start_and_back_up(struct three_nodes *w)
     }
 }
 
-/* The other two nodes go back to the backup, and go on until their snapshot has passed the log of the node DOWN. */
-static void restore_the_others(struct three_nodes *w)
+/* The other two nodes go on until their snapshot has passed the log of the node DOWN. */
+static void pass_the_log_and_restart(struct three_nodes *w)
 {
-    for (int i = 0; i < DOWN; i++) {
-        weir_node_crash(w->v[i], SIM_PROCESS);
-        copy_disk(w->sim, BACKUPS + i, i + 1);
-    }
-    start_the_others(w);
     for (int i = 0; i < 60; i++) {
         three_nodes_create_begin(w, 0);
         three_nodes_wait_created(w, 0, 30000);
@@ -241,6 +236,17 @@ static void restore_the_others(struct three_nodes *w)
     for (int i = 0; i < DOWN; i++) /* then they keep no entries before their snapshots */
         weir_node_crash(w->v[i], SIM_PROCESS);
     start_the_others(w);
+}
+
+/* The other two nodes go back to the backup, and go on from there. */
+static void restore_the_others(struct three_nodes *w)
+{
+    for (int i = 0; i < DOWN; i++) {
+        weir_node_crash(w->v[i], SIM_PROCESS);
+        copy_disk(w->sim, BACKUPS + i, i + 1);
+    }
+    start_the_others(w);
+    pass_the_log_and_restart(w);
 }
 
 /* While a node is down, the controllers go back to a backup that is older than a topic. Their snapshot later passes the node's log, and
@@ -254,6 +260,22 @@ TEST(deleted_topics, directory_is_kept_if_the_metadata_was_restored)
     restore_the_others(&w);
     CHECK_EQ(segments_after_start(&w), 1);
     CHECK_EQ(three_nodes_log_count(&w, DOWN, TR_quorum_installed), 1);
+    three_nodes_drop(&w);
+}
+
+/* A node that gets a snapshot from another leader than it has followed learns of the deletion from the deleted topic's entry, and keeps
+ * its log for an undeletion. */
+TEST(deleted_topics, snapshot_tells_of_a_topic_that_can_be_undeleted)
+{
+    struct three_nodes w;
+
+    three_nodes_init_with(&w, 4, sets, 1);
+    create_topic_and_kill(&w);
+    delete_topic(&w);
+    pass_the_log_and_restart(&w);
+    CHECK_EQ(segments_after_start(&w), 1);
+    CHECK_EQ(three_nodes_log_count(&w, DOWN, TR_quorum_installed), 1);
+    CHECK_EQ(three_nodes_log_count(&w, DOWN, TR_partitions_deleted_meanwhile), 1);
     three_nodes_drop(&w);
 }
 

@@ -2,6 +2,7 @@
 #include "base/fairness/account.h"
 #include "base/text/text.h"
 #include "base/whole_file.h"
+#include "broker/data/storage/kept_logs.h"
 #include "broker/data/storage/store_internal.h"
 #include "broker/node/reports.h"
 #include "broker/request/client_log.h"
@@ -246,6 +247,8 @@ static void add_loop_growth(struct msg *msg)
     const int64_t period =
         log_growth_period(d->sample.ms, config_int(st->owner->config, C_log_retention_check_interval_ms));
 
+    if (d->next_loop == 1) /* the first serving loop looks after the kept logs */
+        kept_logs_note_growth(st->kept, (int)(d - d->watch->v));
     d->may_refuse = config_bool(st->owner->config, C_log_flood_protection_enable);
     map_each (const struct stored_partition, s, &st->partitions)
         if (s->dir == d - d->watch->v)

@@ -8,7 +8,7 @@
 #include "metadata/kinds/deleted_topics.h"
 
 enum {
-    CHECK_MS = 250,      /* the free space is checked this often, because a small disk may fill quickly */
+    CHECK_MS = 250,      /* the free space is checked at least this often, for other programs' files */
     LIST_EVERY_MS = 2000 /* a check lists the directory only this often, unless somebody needs the list */
 };
 
@@ -142,6 +142,12 @@ void kept_logs_note_added(struct kept_logs *all, int dir)
 
     if (!atomic_exchange(&d->addition_posted, true))
         loop_post(owner_of(d)->loop, &d->addition, on_log_added);
+}
+
+void kept_logs_note_growth(struct kept_logs *all, int dir)
+{
+    if (all->v[dir].list->logs.n > 0)
+        schedule_check(&all->v[dir], 0);
 }
 
 static void begin_check(struct timer *t)

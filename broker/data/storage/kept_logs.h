@@ -29,6 +29,10 @@ void kept_logs_drop(struct kept_logs *all);
 void kept_logs_expect(struct kept_logs *all, int64_t image_offset);
 void kept_logs_note_added(struct kept_logs *all, int dir);
 
+/* Has the free space checked now, because logs in log.dirs[dir] have grown. A fast producer could otherwise
+ * fill a small disk between two checks. */
+void kept_logs_note_growth(struct kept_logs *all, int dir);
+
 /* Like path_space(), but if `path` is a log directory, its kept logs count as free (rule 2). May be called on
  * any thread that may wait for the disk. */
 enum err usable_space(struct node *node, const char *path, int64_t *bytes_free, int64_t *bytes);

@@ -67,6 +67,21 @@ static bool is_listed(struct undelete_ledger *l, const struct reading *r, int64_
                                     r->partition, producer_id, offset));
 }
 
+/* Returns true if a command has listed the transaction that the leader reports as aborted from `first` on. A
+ * replica that was copied after a trim knows the producer's first transaction only from the log's start on. */
+static bool is_abort_listed(struct undelete_ledger *l, const struct reading *r, int64_t producer_id,
+                            int64_t first)
+{
+    bool may_begin_earlier = true;
+
+    each (other, r->records)
+        may_begin_earlier &= other->offset >= first || l->records.v[other->record].producer_id != producer_id;
+    for (int64_t earlier = 0; may_begin_earlier && earlier < r->start; earlier++)
+        if (is_listed(l, r, producer_id, earlier))
+            return true;
+    return is_listed(l, r, producer_id, first);
+}
+
 static const struct incarnation *writer_of(const struct incarnation *t, int32_t leader_epoch)
 {
     return t->parent && leader_epoch < t->first_epoch ? writer_of(t->parent, leader_epoch) : t;
@@ -94,7 +109,7 @@ static void judge_read_record(struct undelete_ledger *l, const struct reading *r
     } else if (*sent->transaction == OUTCOME_COMMITTED) {
         const bool may_be_lost = !(promised_lineage_of(r->topic) & bit_of(writer));
 
-        DEMAND(r, may_be_lost || is_listed(l, r, sent->producer_id, found->aborted_from),
+        DEMAND(r, may_be_lost || is_abort_listed(l, r, sent->producer_id, found->aborted_from),
                "the committed record %d at offset %" PRId64 " is aborted, and no command has listed it",
                found->record, found->offset);
         tally_add(TALLY_undelete_committed_records_listed, 1);

@@ -54,6 +54,8 @@ struct incarnation {
     bool is_remembered; /* it is deleted, and listed as such */
     bool may_be_purged;
     bool is_loss_accepted; /* a command with --accept-loss has named this deleted topic */
+    /* A command with --accept-loss has named it, although all committed records are promised. */
+    bool gives_up_uncommitted;
     bool may_lack_records; /* of its ancestors */
     int64_t isr_grown_ns;  /* when a replica last joined an ISR */
     uint32_t unfenced_at_birth;

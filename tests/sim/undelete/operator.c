@@ -203,6 +203,13 @@ static enum result judge_failure(struct attempt *a, const struct command_process
         tally_add(TALLY_undelete_refused_short_log, 1);
         return REFUSED;
     }
+    /* The damaged log may have been the only one with the newest records of acks=1, so the refusal is right.
+     * But enough logs are intact, so the ledger goes on demanding all committed records. */
+    if (strstr(why, "ends at offset") && t->harmed && !t->gives_up_uncommitted) {
+        tally_add(TALLY_undelete_refused_short_log, 1);
+        a->deleted->gives_up_uncommitted = true;
+        return INTERRUPTED;
+    }
     if (!p->has_ended && may_wait_for_broker(w, t)) {
         tally_add(TALLY_undelete_waited_for_broker, 1);
         return REFUSED;
@@ -241,10 +248,11 @@ static struct command_process *start_undeleting(struct attempt *a)
     const char *as =
         a->name == t->name ? "" : arena_printf(&w->ledger.arena, " --as %s", undelete_topic_names[a->name]);
 
+    const bool accepts_loss = t->is_loss_accepted || t->gives_up_uncommitted;
+
     return start_command(w,
                          arena_printf(&w->ledger.arena, "undelete %s%s%s%s", topic, as,
-                                      a->replaces ? " --replace" : "",
-                                      t->is_loss_accepted ? " --accept-loss" : ""),
+                                      a->replaces ? " --replace" : "", accepts_loss ? " --accept-loss" : ""),
                          a->deleted);
 }
 

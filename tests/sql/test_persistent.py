@@ -203,6 +203,18 @@ def test_status_shows_the_lag_of_a_stopped_file(node, tmp_path):
     node.wait_until("the queries are forgotten", lambda: not sql_status(node))
 
 
+def test_a_query_advises_an_undeletion_of_its_results(node, tmp_path):
+    shop = Shop(node, tmp_path)
+    process = shop.start_queries("queries")
+    shop.check_results(process)
+    shop.consumer.close()  # librdkafka's consumer may never end if its topic is deleted first
+    node.weir("topics delete totals")
+    shop.order(7)
+    shop.producer.flush()
+    process.wait_for_output("`weir topics undelete totals`")
+    process.stop()
+
+
 @pytest.mark.soak
 def test_queries_continue_after_a_long_outage(node, tmp_path):
     shop = Shop(node, tmp_path)

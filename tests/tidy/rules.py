@@ -372,6 +372,16 @@ def check_dead(root, files):
             yield f"{p} is used by nothing"
 
 
+def check_unused_rows(root, files):
+    """A row of a table of messages that no code of the product names, so that no user can ever see the message."""
+    tables = {"base/trace.def": ("TRACE_ROW", "TR_"), "cluster/findings.def": ("FINDING", "FINDING_")}
+    words = {word for p in files if p.endswith((".c", ".h")) and p.split("/")[0] in PRODUCT for word in re.findall(r"\w+", read(root, p))}
+    for table, (macro, prefix) in tables.items():
+        for name in re.findall(rf"^{macro}\((\w+)", read(root, table), re.M) if table in files else []:
+            if name not in words and prefix + name not in words:
+                yield f"{table}: no code uses the row {name}"
+
+
 def product_objects(root, build):
     """Path of the source without its ending -> object. Objects whose source is gone are left out, and so is the grammar of sql."""
     found = {str(o.relative_to(build))[:-2]: o for folder in (*PURE, "build/gen") for o in (build / folder).rglob("*.o")}

@@ -17,7 +17,7 @@ def fail_for(violations):
 @pytest.mark.parametrize("rule", [
     pytest.param(rules.check_format, marks=pytest.mark.needs("clang-format")),
     rules.check_order, rules.check_walls, rules.check_seams, rules.check_systems, rules.check_owners, rules.check_words, rules.check_lengths,
-    rules.check_dead, rules.check_output_format, rules.check_settings, rules.check_node_calls,
+    rules.check_dead, rules.check_unused_rows, rules.check_output_format, rules.check_settings, rules.check_node_calls,
     rules.check_log_door, rules.check_setting_reads, rules.check_log_jobs, rules.check_loop_calls, rules.check_node_fields,
     rules.check_conditionals, rules.check_torn_declarations, rules.check_python])
 def test_sources(rule):

@@ -120,6 +120,8 @@ CASES = [
     (rules.check_dead, {"tests/conftest.py": "", "tests/a/test_b.py": "def test_c(x):", "tests/a/recorded/b/c.txt": "",
                         "tests/a/recorded/b/c-1.diff": "", "tests/a/recorded/b/d.txt": "", "tests/a/recorded/e/c.txt": ""},
      ["b/d.txt is the recording of no test", "e/c.txt is the recording of no test"]),
+    (rules.check_unused_rows, {"base/trace.def": "TRACE_ROW(used, INFO)\nTRACE_ROW(only_tested, INFO)\n", "log/a.c": "TRACE(io, used);",
+                               "tests/unit/a.c": "TR_only_tested"}, ["the row only_tested"]),
     (rules.check_format, {"a.c": "int   x;\n", "b.c": "int x;\n"}, ["a.c isn't"]),
 ]
 

@@ -175,8 +175,7 @@ bool jaas_is_module(const struct jaas *j, const char *class)
 
 /* ---- Files ---- */
 
-/* Returns the VALUE of the last -DNAME=VALUE among Java's options, or a null slice if there is none. */
-static struct slice java_property(const char *options, struct slice name)
+struct slice java_property(const char *options, struct slice name)
 {
     struct slice value = SLICE_NULL;
 

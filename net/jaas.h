@@ -40,6 +40,9 @@ struct jaas_file {
     const char *java_options;
 };
 
+/* Returns the VALUE of the last -DNAME=VALUE among Java's options, or a null slice if there is none. `options`
+ * may be NULL. */
+struct slice java_property(const char *options, struct slice name);
 /* Returns the path of the JAAS file that the Java options name. Returns NULL if they name no such file, or if
  * `java_options` is NULL. */
 const char *jaas_file_path(const char *java_options, struct arena *a);

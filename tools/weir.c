@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/system/io_uv.h"
 #include "base/system/system.h"
+#include "net/jaas.h"
 #include "tools/cli/commands.h"
 #include <errno.h>
 #include <poll.h>
@@ -105,6 +106,18 @@ static void program_exec(void *arg, const char *program, char **argv)
     execv(path, argv);
 }
 
+/* Java finds Kerberos's configuration by an option in KAFKA_OPTS, and libkrb5 by a variable. The environment may
+ * change only while the process has one thread. */
+static void pass_on_krb5_conf(void)
+{
+    const struct slice path = java_property(getenv("KAFKA_OPTS"), SLICE("java.security.krb5.conf"));
+    char text[PATH_MAX];
+
+    (void)snprintf(text, sizeof(text), "%.*s", STR(path));
+    if (path.len > 0)
+        ASSERT(setenv("KRB5_CONFIG", text, 1) == 0);
+}
+
 int main(int argc, char **argv)
 {
     static const struct tool_world world = {.write = terminal_write,
@@ -116,6 +129,8 @@ int main(int argc, char **argv)
                                             .exec = program_exec,
                                             .socket_ticket = io_uv_socket_ticket,
                                             .interruptible = unblock_signals};
+
+    pass_on_krb5_conf();
     struct io *io = io_uv_new();
     struct tool t;
 

@@ -7,6 +7,7 @@
 #include <gssapi/gssapi_ext.h>
 #include <gssapi/gssapi_krb5.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #define FUNCTIONS(X)                                                                                         \
@@ -97,6 +98,8 @@ static enum err explain_gss_error(struct bytes *why, OM_uint32 major, OM_uint32 
         append_gss_status_text(why, major, GSS_C_GSS_CODE);
     if (code == KRB5KRB_AP_ERR_SKEW)
         bytes_printf(why, "; synchronize the clocks of the machines");
+    if (code == KRB5_REALM_UNKNOWN || code == KRB5_CONFIG_NODEFREALM)
+        bytes_printf(why, "; check %s", getenv("KRB5_CONFIG") ?: "/etc/krb5.conf");
     if (code == KRB5KRB_AP_ERR_REPEAT || code == KRB5KRB_AP_ERR_TKT_NYV)
         return E_BUSY;
     return E_SASL_AUTHENTICATION_FAILED;

@@ -354,7 +354,7 @@ void obstacles_of_jvm(struct obstacles *o, const char *const *words, int n, cons
         const char *prefix, *next;
     } flags[] = {
         {"--override", "Move these settings to server.properties, and run this check again."},
-        {"-Djava.security.krb5.conf", "Name that file in the variable KRB5_CONFIG of weir's service."},
+        {"-Djava.security.krb5.conf", "Put that flag into KAFKA_OPTS for weir's service."},
         {"-Djavax.net.ssl.trustStore", "Set ssl.truststore.location in server.properties."},
         {"-javaagent",
          "If the agent exports metrics, set metrics.listener for weir; docs/metrics.md has their names."},

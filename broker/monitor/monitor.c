@@ -10,6 +10,7 @@
 #include "broker/monitor/page.h"
 #include "broker/monitor/port.h"
 #include "broker/monitor/status.h"
+#include "broker/peer/channel.h"
 #include "proto/schema/DescribeLogDirs.h"
 #include "proto/schema/NodeStatus.h"
 #include <strings.h>
@@ -210,6 +211,11 @@ static const char *not_ready_reason(const struct monitor *m)
     const struct published *now = m->slot.now;
     const struct image_broker *self = now ? image_broker(now->image, m->node->id) : NULL;
 
+    const bool lacks_controller =
+        atomic_load(&m->stage) == NODE_LOADS || control_lacks_quorum(m->node->control, m->loop);
+
+    if (lacks_controller && channels_are_untrusted(m->node, loop_now(m->loop)))
+        return "This node can't make a secure connection to other nodes. Its log says why.\n";
     switch (atomic_load(&m->stage)) {
     case NODE_LOADS:
         return "This node is starting: it loads the metadata, or waits for other controllers.\n";

@@ -240,6 +240,8 @@ struct node {
     /* How often a directory has released its reserved disk space (log/dir/reserve.h). The count is for the
      * whole node, because directories may share a disk. */
     atomic_uint reserve_releases;
+    /* When a failure to make a secure connection to another node was last logged; 0 if never (peer/channel.h). */
+    _Atomic int64_t untrusted_at;
     /* Of the partitions that this broker leads: in how many does compaction keep expired tombstones because
      * the backup hasn't copied them, and in how many because a follower hasn't. `awaited_follower` is one
      * such follower. Set by data/storage/cleaner.c. */

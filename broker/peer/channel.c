@@ -2,8 +2,12 @@
 #include "base/call.h"
 #include "base/check.h"
 #include "base/reason.h"
+#include "base/trace.h"
 #include "base/version.h"
 #include "broker/request/request.h"
+
+/* A node logs at most one failure of TLS or of a login in this time, because all its channels keep trying. */
+enum { UNTRUSTED_LOG_MS = 5000 };
 
 struct channel {
     struct channel_options o;
@@ -91,6 +95,45 @@ static void call_deliver(struct msg *msg)
     call->done(call);
 }
 
+static const char *advice_for_untrusted(enum connect_problem problem)
+{
+    switch (problem) {
+    case CONNECT_UNTRUSTED:
+        return "This node's ssl.truststore.location must have the authority of that node's certificate";
+    case CONNECT_WRONG_HOST:
+        return "That node's certificate must have the host name under which this node calls it";
+    case CONNECT_TLS_FAILED:
+        return "Check this node's certificate, and that the other node trusts it; that node's log may say "
+               "more";
+    case CONNECT_WRONG_MECHANISM:
+    case CONNECT_LOGIN_FAILED:
+        return "Check this node's sasl.* settings for that listener; the other node's log may say more";
+    default:
+        return "Compare the port, and listener.security.protocol.map on both nodes";
+    }
+}
+
+/* Logs why another node was reached, but TLS or the login has failed. The callers only retry, and to them the
+ * node looks as if it were down. */
+static void log_untrusted(struct channel *ch, const struct connect_error *e)
+{
+    struct node *node = ch->o.net->node;
+    const int64_t now = loop_now(ch->o.net->loop);
+    int64_t last = node->untrusted_at;
+    const bool is_due = last == 0 || now - last >= UNTRUSTED_LOG_MS * NS_PER_MS;
+
+    if (is_due && atomic_compare_exchange_strong(&node->untrusted_at, &last, now))
+        TRACE(node->io, peer_untrusted, ch->o.to == DIAL_BROKERS ? "broker" : "controller", e->address,
+              e->detail[0] ? e->detail : "it uses another protocol", advice_for_untrusted(e->problem));
+}
+
+bool channels_are_untrusted(const struct node *node, int64_t now)
+{
+    const int64_t last = node->untrusted_at;
+
+    return last != 0 && now - last < 3 * UNTRUSTED_LOG_MS * NS_PER_MS;
+}
+
 /* Hands the response to the caller's loop. A transient channel closes its connections when its last call has
  * ended. */
 static void on_client_call_done(struct client_call *sent)
@@ -101,6 +144,8 @@ static void on_client_call_done(struct client_call *sent)
     call->err = sent->err;
     call->out = sent->out;
     call->version = sent->version;
+    if (sent->connect_error && connect_problem_is_lasting(sent->connect_error->problem))
+        log_untrusted(ch, sent->connect_error);
     if (call->inspect)
         call->inspect(call);
     if (--ch->n_calls == 0 && ch->o.transient)

@@ -137,6 +137,10 @@ void channel_stop(struct channel *ch, struct msg *call);
  * would otherwise wait for their timeouts, even after the broker is back. */
 void channels_disconnect_broker(struct serving_loop *loop, int32_t broker);
 
+/* Returns true if TLS or the login has failed on a connection to another node in the last seconds. The log has
+ * the reason. `now` is from loop_now() of any loop. */
+bool channels_are_untrusted(const struct node *node, int64_t now);
+
 /* Returns the API versions of the node that has responded to the call.
  *
  * This function, node_call_disconnect() and node_call_error_text() may be called in a call's inspect(). They

@@ -16,6 +16,7 @@
 #include "broker/data/replica/copy_window.h"
 #include "broker/node/bucket_health.h"
 #include "broker/node/lost_brokers.h"
+#include "broker/peer/channel.h"
 #include "broker/peer/dial.h"
 #include "broker/security/authorize.h"
 #include "broker/security/quotas.h"
@@ -469,7 +470,10 @@ static void report_metadata_awaited(struct timer *timer)
 {
     struct server *s = container_of(timer, struct server, reminder);
 
-    TRACE(s->node.io, metadata_awaited, s->node.cluster_id, s->log_dirs.metadata.path);
+    if (channels_are_untrusted(&s->node, loop_now(s->control_loop)))
+        TRACE(s->node.io, metadata_awaited_untrusted);
+    else
+        TRACE(s->node.io, metadata_awaited, s->node.cluster_id, s->log_dirs.metadata.path);
     timer_set(s->control_loop, timer, loop_now(s->control_loop) + REMIND_MS * NS_PER_MS);
 }
 

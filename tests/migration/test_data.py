@@ -25,7 +25,7 @@ SETTINGS = [*kafka.SINGLE_NODE, "offsets.topic.num.partitions=1", "transaction.s
 COMPACTED = {"cleanup.policy": "compact", "segment.ms": "50", "min.cleanable.dirty.ratio": "0.01"}
 PREALLOCATED = {"preallocate": "true", "segment.bytes": "2000000", "segment.ms": "500"}
 BOTH = [[1, 2], [2, 1]]
-FALSE_ALARMS = re.compile(r"(WARN|ERROR) \[log.*(damage|differs|missing|rebuilt|offset-checkpoint|can't be appended)|corrupted|Duplicate ")
+FALSE_ALARMS = re.compile(r"(WARN|ERROR) \[log.*(damage|differs|missing|rebuilt|offset-checkpoint|can't be appended|can't serve the fetch)|corrupted|Duplicate ")
 
 
 def protect_replication(cluster):

@@ -182,25 +182,6 @@ static void on_retry_due(struct timer *t)
     resume_fetching(container_of(t, struct partition, following.retry));
 }
 
-/* Returns true for errors that mean that a new leader, topic or tier hasn't reached both brokers yet. */
-static bool is_stale_metadata_error(enum err err)
-{
-    switch (err) {
-    case E_NOT_LEADER_OR_FOLLOWER:
-    case E_OFFSET_MOVED_TO_TIERED_STORAGE:
-    case E_UNKNOWN_LEADER_EPOCH:
-    case E_FENCED_LEADER_EPOCH:
-    case E_UNKNOWN_TOPIC_ID:
-    case E_UNKNOWN_TOPIC_OR_PARTITION:
-    case E_REPLICA_NOT_AVAILABLE:
-    case E_OFFSET_NOT_AVAILABLE:
-    case E_INCONSISTENT_TOPIC_ID:
-        return true;
-    default:
-        return false;
-    }
-}
-
 /* Takes a partition that has failed with `err` out of its stream, until its back-off is over. A replica on a
  * full disk also asks to leave the ISR, because it would hold up the producers. */
 static void back_off(struct partitions *ps, struct partition *p, enum err err)
@@ -209,8 +190,6 @@ static void back_off(struct partitions *ps, struct partition *p, enum err err)
     int64_t ms =
         backoff_ms(f->failures, BACKOFF_FIRST_MS, config_int(ps->owner->config, C_replica_fetch_backoff_ms));
 
-    if (!is_stale_metadata_error(err) && err != E_FULL) /* a full directory is logged once, by itself */
-        TRACE(ps->io, follower_failed, log_name(p->log), p->rep.leader, err_text(err));
     if (err == E_FULL && log_directory(p->log)->full)
         isr_resign(ps, p);
     leave_stream(p);
@@ -224,13 +203,14 @@ static void back_off(struct partitions *ps, struct partition *p, enum err err)
 /* Decides how a partition goes on after a response or a job with the result `err`. After an error it backs
  * off. Otherwise it changes its stream only if it is in none, or belongs in another stream for catching
  * up. */
-static void place_partition(struct partitions *ps, struct partition *p, enum err err)
+static void place_partition(struct partitions *ps, struct partition *p, enum err err, bool is_refusal)
 {
     const struct following *f = &p->following;
 
     if (!f->leader || f->job)
         return;
     if (err) {
+        follower_log_failure(ps, p, err, is_refusal);
         back_off(ps, p, err);
         return;
     }
@@ -701,7 +681,7 @@ static void on_partition_response(struct fetch_stream *s, const struct uuid *top
     if (s->session_epoch > 0 || in->records.len > 0)
         move_to_end(&s->changed, p);
     if (p->following.sent_offset == follower_fetch_offset(p))
-        place_partition(s->ps, p, apply_or_start_job(s->ps, p, in));
+        place_partition(s->ps, p, apply_or_start_job(s->ps, p, in), in->error_code != 0);
 }
 
 /* Applies the partition's part of a response to its log, and starts a job if that needs slow work. */
@@ -779,7 +759,7 @@ static void on_job_ended(struct msg *call)
         p->following.slow = loop_now(ps->owner->loop) - job->began >= JOB_WAIT_MS * NS_PER_MS;
         if (s)
             move_to_end(&s->changed, p);
-        place_partition(ps, p, continue_after_job(job));
+        place_partition(ps, p, continue_after_job(job), false);
         if (s && list_empty(&s->working))
             stream_continue(s);
     }

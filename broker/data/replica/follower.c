@@ -386,6 +386,35 @@ static bool must_retry_later(struct partition *p, enum err err)
     return err && err != E_OFFSET_OUT_OF_RANGE;
 }
 
+/* Returns true for errors that mean that a new leader, topic or tier hasn't reached both brokers yet. */
+static bool is_stale_metadata_error(enum err err)
+{
+    switch (err) {
+    case E_NOT_LEADER_OR_FOLLOWER:
+    case E_OFFSET_MOVED_TO_TIERED_STORAGE:
+    case E_UNKNOWN_LEADER_EPOCH:
+    case E_FENCED_LEADER_EPOCH:
+    case E_UNKNOWN_TOPIC_ID:
+    case E_UNKNOWN_TOPIC_OR_PARTITION:
+    case E_REPLICA_NOT_AVAILABLE:
+    case E_OFFSET_NOT_AVAILABLE:
+    case E_INCONSISTENT_TOPIC_ID:
+        return true;
+    default:
+        return false;
+    }
+}
+
+void follower_log_failure(struct partitions *ps, const struct partition *p, enum err err, bool is_refusal)
+{
+    if (is_stale_metadata_error(err) || err == E_FULL) /* a full directory is logged once, by itself */
+        return;
+    if (is_refusal)
+        TRACE(ps->io, follower_refused, log_name(p->log), p->rep.leader, err_text(err));
+    else
+        TRACE(ps->io, follower_failed, log_name(p->log), p->rep.leader, err_text(err));
+}
+
 enum err follower_apply(struct partitions *ps, struct partition *p,
                         const struct FetchResponse_PartitionData *in, struct follower_work *work)
 {

@@ -60,6 +60,9 @@ bool follower_lacks_space(const struct partition *p);
  * example for the disk, the function stops there and describes that step in `work`. */
 enum err follower_apply(struct partitions *ps, struct partition *p,
                         const struct FetchResponse_PartitionData *in, struct follower_work *work);
+/* Logs why the partition's response or slow step has failed, unless such an error is usual. `is_refusal` is true
+ * if the leader has sent the error, and false if the error is this broker's own. */
+void follower_log_failure(struct partitions *ps, const struct partition *p, enum err err, bool is_refusal);
 /* Starts the slow step, such as a sync or a truncation, that follower_apply() has described in `work`.
  * Completes `call` when the step has ended. `work` must stay valid until then. */
 void follower_work_start(struct partitions *ps, struct partition *p, struct follower_work *work,

@@ -9,7 +9,8 @@ from harness import clients, wire
 from harness.certificates import Authority
 from harness.cleanup import at_end
 from harness.cluster import Cluster
-from harness.kdc import Realm
+from harness.kdc import REALM, Realm
+from harness.node import BROKER, CONTROLLER
 from harness.replica_files import NotWhole, compare_replicas, read_replica
 from harness.wait import LIMIT, until
 
@@ -118,6 +119,55 @@ def test_a_client_needs_tls_and_a_certificate_and_the_password(cluster, alice):
     for address in (cluster.node(1).bootstrap, cluster.node(1).controller_address):
         with wire.Connection(address) as connection, pytest.raises(ConnectionError):
             connection.exchange(wire.request(wire.API_VERSIONS, 0, b""))
+
+
+def controller_and_broker(directory, protocol, settings):
+    """A controller and a broker that speak that protocol. Neither is started yet."""
+    cluster = Cluster(directory, (CONTROLLER, BROKER), [
+        f"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:{protocol}", *settings])
+    return cluster.nodes
+
+
+@pytest.mark.needs("openssl")
+@pytest.mark.parametrize("mistake, reason", [
+    ("the broker trusts another authority", "This node's ssl.truststore.location must have the authority"),
+    ("the broker's certificate is from another authority", "Check this node's certificate"),
+    ("the controller's certificate is for another host", "must have the host name"),
+])
+def test_a_broker_says_why_it_has_no_secure_connection(tmp_path, authority, mistake, reason):
+    """The broker's log has the reason, and doesn't advise to look for controllers that are down."""
+    other = Authority(tmp_path / "other", "Other authority")
+    controller, broker = controller_and_broker(tmp_path, "SSL", ["ssl.client.auth=required", f"ssl.truststore.location={authority.file}"])
+    hosts = "DNS:elsewhere.example" if "another host" in mistake else "IP:127.0.0.1"
+    controller.settings.append(f"ssl.keystore.location={authority.issue('controller', hosts=hosts)}")
+    broker.settings += [f"ssl.keystore.location={(other if 'is from another' in mistake else authority).issue('broker')}",
+                        f"ssl.truststore.location={(other if 'trusts another' in mistake else authority).file}"]
+    controller.start()
+    broker.start(wait=False)
+    broker.wait_for_output("this node doesn't serve yet")
+    assert f"could not make a secure connection to the controller at {controller.controller_address}" in broker.output()
+    assert reason in broker.output()
+    assert "More than half" not in broker.output()
+
+
+@pytest.mark.needs("krb5kdc", "kinit")
+def test_a_broker_finds_krb5_conf_by_kafka_opts(tmp_path):
+    """Without the file, the broker's log names the path that it has tried."""
+    with Realm(tmp_path / "realm") as realm:
+        controller, broker = controller_and_broker(tmp_path, "SASL_PLAINTEXT", [
+            "sasl.kerberos.service.name=kafka",
+            f'sasl.jaas.config={KERBEROS} useKeyTab=true storeKey=true keyTab="{realm.keytab("kafka/127.0.0.1")}" '
+            f'principal="kafka/127.0.0.1@{REALM}";'])
+        controller.env = realm.environment
+        controller.start()
+        environment = {name: value for name, value in realm.environment.items() if name != "KRB5_CONFIG"}
+
+        broker.env = {**environment, "KAFKA_OPTS": f"-Djava.security.krb5.conf={tmp_path}/missing.conf"}
+        broker.start(wait=False)
+        broker.wait_for_output(f"check {tmp_path}/missing.conf")
+        broker.kill()
+        broker.env = {**environment, "KAFKA_OPTS": f"-Xmx1g -Djava.security.krb5.conf={realm.environment['KRB5_CONFIG']}"}
+        broker.start()
 
 
 @pytest.mark.needs("krb5kdc", "kinit")

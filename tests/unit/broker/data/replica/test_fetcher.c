@@ -184,8 +184,10 @@ TEST(fetcher, an_error_delays_no_other_partition)
         CHECK(produce(&w, 1, -1, 1) < 5);
     }
     CHECK_EQ(log_end(follower_log(&w, 1)), 31);
-    CHECK(three_nodes_log_count(&w.nodes, FOLLOWER, TR_follower_failed) > 5);
-    CHECK(three_nodes_log_count(&w.nodes, FOLLOWER, TR_follower_failed) < 20);
+    CHECK(three_nodes_log_count(&w.nodes, FOLLOWER, TR_follower_refused) > 5);
+    CHECK(three_nodes_log_count(&w.nodes, FOLLOWER, TR_follower_refused) < 20);
+    CHECK_EQ(three_nodes_log_count(&w.nodes, FOLLOWER, TR_follower_failed),
+             0); /* the follower blames no disk of its own */
     world_drop(&w);
 }
 
@@ -446,6 +448,7 @@ TEST(fetcher, asks_kafka_for_its_log_start_offset)
     three_nodes_wait_reassigned(&w.nodes, 0);
     CHECK(n_hidden > 0);
     CHECK_EQ(three_nodes_log_count(&w.nodes, 2, TR_follower_failed), 0);
+    CHECK_EQ(three_nodes_log_count(&w.nodes, 2, TR_follower_refused), 0);
     world_drop(&w);
 }
 

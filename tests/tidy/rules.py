@@ -373,13 +373,11 @@ def check_dead(root, files):
 
 
 def check_unused_rows(root, files):
-    """A row of a table of messages that no code of the product names, so that no user can ever see the message."""
-    tables = {"base/trace.def": ("TRACE_ROW", "TR_"), "cluster/findings.def": ("FINDING", "FINDING_")}
-    words = {word for p in files if p.endswith((".c", ".h")) and p.split("/")[0] in PRODUCT for word in re.findall(r"\w+", read(root, p))}
-    for table, (macro, prefix) in tables.items():
-        for name in re.findall(rf"^{macro}\((\w+)", read(root, table), re.M) if table in files else []:
-            if name not in words and prefix + name not in words:
-                yield f"{table}: no code uses the row {name}"
+    """A kind of log line that no code of the product writes, so that no operator can ever see it. test_findings.py checks the findings."""
+    words = {word for p in sources(files) if p.split("/")[0] in PRODUCT and not p.endswith(".def") for word in re.findall(r"\w+", read(root, p))}
+    for name in re.findall(r"^TRACE_ROW\((\w+)", read(root, "base/trace.def"), re.M):
+        if name not in words and f"TR_{name}" not in words:
+            yield f"base/trace.def: no code uses the row {name}"
 
 
 def product_objects(root, build):

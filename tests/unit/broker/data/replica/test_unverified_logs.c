@@ -346,8 +346,7 @@ TEST(unverified_logs, nobody_takes_a_start_that_is_not_confirmed)
     three_nodes_drop(&w);
 }
 
-/* A follower's disk has kept only an empty segment, which begins within a batch of the leader. The follower moves its start to that
- * batch, but that explains no start, so the follower also copies the earlier records. */
+/* A follower has only an empty segment left, which begins within the second batch. It goes back to that batch, and to the first too. */
 TEST(unverified_logs, moving_the_start_to_a_batch_confirms_no_start)
 {
     struct three_nodes w;
@@ -363,8 +362,7 @@ TEST(unverified_logs, moving_the_start_to_a_batch_confirms_no_start)
     three_nodes_remove_files(&w, 1, "checkpoint");
     start_unverified(&w, 1);
     settle(&w);
-    CHECK(is_verified(&w, 1));
-    CHECK_EQ(stored_bytes(&w, 1), stored_bytes(&w, 0));
+    check_whole_and_verified(&w, 1, stored_bytes(&w, 0), true);
     three_nodes_drop(&w);
 }
 
@@ -373,11 +371,10 @@ TEST(unverified_logs, moving_the_start_to_a_batch_confirms_no_start)
 TEST(unverified_logs, a_start_from_lost_files_proves_no_commit)
 {
     struct three_nodes w;
-    struct uuid topic;
     int64_t committed_bytes;
 
     three_nodes_init(&w, 1);
-    topic = three_nodes_topic(&w, 1, 2, "min.insync.replicas", "2");
+    const struct uuid topic = three_nodes_topic(&w, 1, 2, "min.insync.replicas", "2");
     three_nodes_set(&w, "message.timestamp.type", "LogAppendTime");
     three_nodes_set(&w, "segment.ms", "1000");
     for (int i = 0; i < SEGMENTS; i++) {

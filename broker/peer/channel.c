@@ -6,8 +6,13 @@
 #include "base/version.h"
 #include "broker/request/request.h"
 
-/* A node logs at most one failure of TLS or of a login in this time, because all its channels keep trying. */
-enum { UNTRUSTED_LOG_MS = 5000 };
+enum {
+    /* A failure of TLS or of a login is logged only if it recurs for this long, because a node that stops
+     * during a handshake looks like one without TLS. */
+    UNTRUSTED_LASTS_MS = 1000,
+    UNTRUSTED_LOG_MS = 5000,  /* the least time between two lines of a node, whose channels all keep trying */
+    UNTRUSTED_OVER_MS = 15000 /* after so long without a failure, the trouble is over */
+};
 
 struct channel {
     struct channel_options o;
@@ -19,6 +24,7 @@ struct channel {
     struct client *client; /* NULL before the first call */
     struct list link;      /* in serving_loop.broker_channels, or in no list */
     int n_calls;
+    int64_t untrusted_since, untrusted_until; /* the current run of failures of TLS or of logins */
 };
 
 /* Returns true if the caller's loop also has the connections, so that a call needn't change loops. */
@@ -120,9 +126,15 @@ static void log_untrusted(struct channel *ch, const struct connect_error *e)
     struct node *node = ch->o.net->node;
     const int64_t now = loop_now(ch->o.net->loop);
     int64_t last = node->untrusted_at;
+
+    if (now >= ch->untrusted_until)
+        ch->untrusted_since = now;
+    ch->untrusted_until = now + UNTRUSTED_OVER_MS * NS_PER_MS;
+
+    const bool has_lasted = now - ch->untrusted_since >= UNTRUSTED_LASTS_MS * NS_PER_MS;
     const bool is_due = last == 0 || now - last >= UNTRUSTED_LOG_MS * NS_PER_MS;
 
-    if (is_due && atomic_compare_exchange_strong(&node->untrusted_at, &last, now))
+    if (has_lasted && is_due && atomic_compare_exchange_strong(&node->untrusted_at, &last, now))
         TRACE(node->io, peer_untrusted, ch->o.to == DIAL_BROKERS ? "broker" : "controller", e->address,
               e->detail[0] ? e->detail : "it uses another protocol", advice_for_untrusted(e->problem));
 }
@@ -131,7 +143,7 @@ bool channels_are_untrusted(const struct node *node, int64_t now)
 {
     const int64_t last = node->untrusted_at;
 
-    return last != 0 && now - last < 3 * UNTRUSTED_LOG_MS * NS_PER_MS;
+    return last != 0 && now - last < UNTRUSTED_OVER_MS * NS_PER_MS;
 }
 
 /* Hands the response to the caller's loop. A transient channel closes its connections when its last call has

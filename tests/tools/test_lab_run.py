@@ -69,6 +69,11 @@ def test_a_misspelt_setting_is_an_error():
     assert "did you mean num.partitions?" in weir("lab", "run", "--set", "num.partitons=3", code=1).stderr
 
 
+def test_an_unknown_setting_is_only_a_warning_on_request():
+    _, ready = start("--set", "num.partitons=3", "--ignore-unknown-settings")
+    assert "did you mean num.partitions?" in weir("lab", "log", "--dir", ready["dir"]).stdout
+
+
 def test_a_temporary_directory_that_cannot_hold_data_is_named(monkeypatch):
     monkeypatch.setenv("TMPDIR", "/a,b")
     assert "TMPDIR is /a,b" in weir("lab", "run", code=1).stderr

@@ -20,6 +20,7 @@
 const struct flag flags_lab_run[] = {
     {"nodes", 0, FLAG_NUMBER, "N", "1", NULL, "the number of brokers; with 0, there is only the temporary directory"},
     {"set", 0, FLAG_LIST, "NAME=VALUE", NULL, NULL, "a setting for all nodes"},
+    {"ignore-unknown-settings", 0, FLAG_BOOL, NULL, NULL, NULL, "start also if --set names an unknown setting, as Kafka does"},
     FLAGS_TOOL, {0}};
 /* clang-format on */
 
@@ -108,7 +109,8 @@ static bool start_lab(struct lab *lab, int nodes)
     const struct flag_value sets = test_settings(lab->t);
     const uint16_t port = lab_take_free_ports(lab);
 
-    lab->is_strict = true; /* nobody reads the warnings of a test that passes */
+    /* Nobody reads the warnings of a test that passes. */
+    lab->is_strict = !flag_given(&lab->t->flags, "ignore-unknown-settings");
     if (!port || !lab_create(lab, nodes, 0, port, &sets))
         return false;
     each (n, *lab) {

@@ -8,7 +8,7 @@ CI_PACKAGES = git curl gpg gpg-agent clang-format spin iproute2 e2fsprogs xfspro
 	$(DEB_PACKAGES) mmdebstrap systemd-container chromium chromium-driver $(call unless_found,prometheus,prometheus)
 ENGINE_PACKAGES = iptables slirp4netns $(call unless_found,runc,runc)
 CLANG_RUNTIME := $(CLANG:clang-%=libclang-rt-%-dev)
-SOAK_PACKAGES = $(CLANG) $(CLANG_RUNTIME) gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user qemu-user-static $(ENGINE_PACKAGES)
+SOAK_PACKAGES = $(CLANG) $(CLANG_RUNTIME) gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user qemu-user-static postgresql $(ENGINE_PACKAGES)
 
 # $(call pytest,PROCESSES,MARKERS) PATHS. Of these tests, ONLY=word selects some by name, and EXCEPT=marker leaves some out.
 PYTEST := /usr/bin/python3 -m pytest

@@ -30,12 +30,12 @@ pytestmark = [pytest.mark.soak, pytest.mark.java]
 
 
 class Worker(Process):
-    def __init__(self, directory, cluster):
+    def __init__(self, directory, cluster, more_settings=""):
         jars = kafka.class_path(f"connect-{kafka.VERSION}")
         super().__init__(directory, kafka.java(jars, "org.apache.kafka.connect.cli.ConnectDistributed", "worker.properties"),
                          {"LOG4J_LEVEL": "INFO"})
         self.address = f"127.0.0.1:{free_port()}"
-        (self.dir / "worker.properties").write_text(SETTINGS.format(bootstrap=cluster.bootstrap, address=self.address))
+        (self.dir / "worker.properties").write_text(SETTINGS.format(bootstrap=cluster.bootstrap, address=self.address) + more_settings)
 
     def rest(self, method, path, body=None):
         """Calls the REST API. It raises OSError while the worker starts or rebalances."""

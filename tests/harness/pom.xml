@@ -50,6 +50,12 @@
       </dependencies>
     </profile>
     <profile>
+      <id>debezium</id>
+      <dependencies>
+        <dependency><groupId>io.debezium</groupId><artifactId>debezium-connector-postgres</artifactId><version>3.8.0.Final</version></dependency>
+      </dependencies>
+    </profile>
+    <profile>
       <id>streams-4.4.0</id>
       <dependencies>
         <dependency><groupId>org.apache.kafka</groupId><artifactId>kafka-streams</artifactId><version>4.4.0</version></dependency>
@@ -95,6 +101,21 @@
       <id>junit</id>
       <dependencies>
         <dependency><groupId>org.junit.platform</groupId><artifactId>junit-platform-console-standalone</artifactId><version>6.1.3</version></dependency>
+      </dependencies>
+    </profile>
+    <profile>
+      <id>test-kit</id> <!-- what our jar is compiled with, beside JUnit -->
+      <dependencies>
+        <dependency>
+          <groupId>org.apache.kafka</groupId><artifactId>kafka-test-common-runtime</artifactId><version>4.4.0</version>
+          <exclusions><exclusion><groupId>*</groupId><artifactId>*</artifactId></exclusion></exclusions>
+        </dependency>
+      </dependencies>
+    </profile>
+    <profile>
+      <id>spring</id>
+      <dependencies>
+        <dependency><groupId>org.springframework.boot</groupId><artifactId>spring-boot-starter-kafka-test</artifactId><version>4.2.1</version></dependency>
       </dependencies>
     </profile>
     <profile>

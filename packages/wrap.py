@@ -138,19 +138,26 @@ def junit_class_path(pom):
     return Path(f"{pom}.path").read_text().strip()
 
 
+def read_classes(folder):
+    """The stand-ins for Kafka's classes get names that no class loader finds. EmbeddedKafkaSwitch.java says why."""
+    return {re.sub(r"^org/apache/.*/(.*)\.class$", r"weir/junit/\1.stand-in", path): data for path, data in read_tree(folder).items()}
+
+
 def make_jar(out, folders):
     """Maven Central also wants the sources and the Javadoc. A jar with the programs of `host` is never published."""
     sources = read_sources("java")
     pom = out / f"{jar_stem()}.pom"
     pom.write_bytes(sources.pop("pom.xml"))
     programs = {path: data for path, data in read_platforms(folders, "weir/junit/").items() if not path.endswith("/weir-console")}
+    services = {path: data for path, data in sources.items() if path.startswith("META-INF/")}
     common = {"META-INF/MANIFEST.MF": b"Manifest-Version: 1.0\nAutomatic-Module-Name: weir.junit\n", **read_notices("META-INF/")}
     with tempfile.TemporaryDirectory() as name:
         work = Path(name)
         arguments = ["--release", "25", "-Xdoclint:all,-missing", "-cp", junit_class_path(shutil.copy(pom, work)),
-                     *(HERE / "java" / path for path in sources)]
-        subprocess.run(["javac", "-J-XX:TieredStopAtLevel=1", "-proc:none", "-d", work / "classes", *arguments], check=True)
-        write_zip(out / f"{jar_stem()}.jar", {**common, **read_tree(work / "classes"), **programs})
+                     *sorted(HERE.glob("java/weir/**/*.java"))]
+        subprocess.run(["javac", "-J-XX:TieredStopAtLevel=1", "-proc:none", "-d", work / "classes", *arguments,
+                        *HERE.glob("java/org/**/*.java")], check=True)
+        write_zip(out / f"{jar_stem()}.jar", {**common, **services, **read_classes(work / "classes"), **programs})
         if folders[0].name != "host":
             subprocess.run(["javadoc", "-quiet", "-notimestamp", "-d", work / "javadoc", *arguments], check=True)
             write_zip(out / f"{jar_stem()}-sources.jar", {**common, **sources})

@@ -32,7 +32,7 @@ def with_names(source):
 
 
 def wrap(kind, out, *folders):
-    env = {**os.environ, "JUNIT_CLASS_PATH": kafka.class_path("junit")} if kind == "jar" else None
+    env = {**os.environ, "JUNIT_CLASS_PATH": kafka.class_path("junit,test-kit")} if kind == "jar" else None
     run(project_python(), "-B", ROOT / "packages/wrap.py", kind, out, *folders, env=env)
 
 

@@ -34,9 +34,9 @@ def project(install, language):
 
 
 def test_each_example_has_a_test():
-    """test_frameworks.py runs the one for Spring Boot."""
+    """test_frameworks.py runs the one for Spring Boot, and test_embedded_kafka.py the one for @EmbeddedKafka."""
     assert {heading for heading, text in SECTIONS.items() if "\n```" in text} == {
-        "pytest", "Three nodes and a kill", "JUnit", "Spring Boot", "Node.js", "Go"}
+        "pytest", "Three nodes and a kill", "JUnit", "Spring Boot", "Spring's @EmbeddedKafka", "Node.js", "Go"}
 
 
 def test_the_documents_and_the_go_module_have_the_chosen_names():

@@ -9,7 +9,7 @@ from harness import BUILD, ROOT
 from harness.cache import pypi_environment
 from harness.process import run
 from harness.wait import until
-from packages.projects import Node, ThisMachine, example, usual_build, with_names
+from packages.projects import PROGRAMS, Node, ThisMachine, example, usual_build, with_names
 from packages.test_fixtures import LOG
 
 pytestmark = [pytest.mark.soak, pytest.mark.no_sanitizer]
@@ -18,22 +18,35 @@ HERE = Path(__file__).parent
 SUBCLASS = "class LaterShopTest extends ShopTest {}"
 
 
+def maven_test(project, sources, *flags):
+    """Runs an application's tests, and returns their output. Maven installs the jar by the document's command, into a repository of these
+    tests' own."""
+    options = f"-XX:TieredStopAtLevel=1 -Dmaven.repo.local={BUILD}/cache/spring-repository"
+    env = {**os.environ, "MAVEN_OPTS": options, "WEIR": ""}
+    run("sh", "-c", example("JUnit", "sh").replace("$HOME/weir/build/packages", str(usual_build("jar"))), cwd=project, env=env, timeout=800)
+    (project / "pom.xml").write_text((HERE / "spring/pom.xml").read_text().replace("WEIR_DEPENDENCY", example("JUnit", "xml")))
+    for folder in "src/test/java", "tmp":
+        (project / folder).mkdir(parents=True)
+    for name, text in sources.items():
+        (project / "src/test/java" / name).write_text(text)
+    done = run("mvn", "-B", "test", f"-DargLine=-XX:TieredStopAtLevel=1 -Djava.io.tmpdir={project}/tmp", *flags, cwd=project, env=env,
+               timeout=800)
+    until("nothing is left", lambda: not list(project.glob("tmp/weir*")))
+    return done.stdout + done.stderr
+
+
 @pytest.mark.java
 def test_the_example_for_spring_boot_passes_also_in_a_second_class_that_gets_the_same_context(tmp_path):
-    """Maven installs the jar by the document's command, into a repository of this test's own."""
-    options = f"-XX:TieredStopAtLevel=1 -Dmaven.repo.local={BUILD}/cache/spring-repository"
-    env = {**os.environ, "MAVEN_OPTS": options}
-    run("sh", "-c", example("JUnit", "sh").replace("$HOME/weir/build/packages", str(usual_build("jar"))), cwd=tmp_path, env=env, timeout=800)
-    (tmp_path / "pom.xml").write_text((HERE / "spring/pom.xml").read_text().replace("WEIR_DEPENDENCY", example("JUnit", "xml")))
-    for folder in "src/test/java", "tmp":
-        (tmp_path / folder).mkdir(parents=True)
-    (tmp_path / "src/test/java/ShopTest.java").write_text(example("Spring Boot", "java"))
-    (tmp_path / "src/test/java/LaterShopTest.java").write_text(SUBCLASS)
-    output = run("mvn", "-B", "test", f"-DargLine=-XX:TieredStopAtLevel=1 -Djava.io.tmpdir={tmp_path}/tmp", cwd=tmp_path, env=env,
-                 timeout=800).stdout
+    output = maven_test(tmp_path, {"ShopTest.java": example("Spring Boot", "java"), "LaterShopTest.java": SUBCLASS})
     assert "Tests run: 2, Failures: 0, Errors: 0" in output and output.count(":: Spring Boot ::") == 1
     assert "could not be established" not in output  # the cluster outlives Spring's clients
-    until("nothing is left", lambda: not list(tmp_path.glob("tmp/weir*")))
+
+
+@pytest.mark.java
+def test_a_property_on_mavens_command_line_runs_embedded_kafka_on_weir(tmp_path):
+    output = maven_test(tmp_path, {"Embedded.java": (PROGRAMS / "Embedded.java").read_text()}, "-Dweir.embedded.kafka=true",
+                        "-Dprogram=weir", "-Dtest=Embedded$WithSpringBoot,Embedded$WithoutAContext")
+    assert "Tests run: 2, Failures: 0, Errors: 0" in output and output.count("@EmbeddedKafka runs on weir") == 2
 
 
 @pytest.fixture

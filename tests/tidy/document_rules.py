@@ -45,6 +45,20 @@ def check_index(root, files):
             yield f"docs/README.md doesn't lead to {p}"
 
 
+def check_pinned_versions(root, files):
+    """In the tables of programs, a row's first cell has a package's name in backquotes, and its versions link to the file that pins them.
+    The rows have exactly the versions that the file pins, in the notation of pip, Go, npm or Maven."""
+    documented = {}
+    for row in re.findall(r"(?m)^\|.*", read(root, "docs/compatibility.md")):
+        for version, path in re.findall(r"\[(\d[\w.]*)\]\(\.\./([^)]+)\)", row):
+            documented.setdefault(("".join(documents.spans(row.split("|")[1])), path), set()).add(version)
+    for (name, path), versions in documented.items():
+        pin = rf'(?<![\w-]){re.escape(name)}(?:\[[\w,]*\])?(?:==| v|@|": "|</artifactId><version>)(\d[\w.]*)'
+        pinned = set(re.findall(pin, read(root, path))) if path in files else set()
+        if versions != pinned:
+            yield f"docs/compatibility.md has `{name}` in {sorted(versions)}, but {path} pins {sorted(pinned)}"
+
+
 # ---- names in backquotes ----
 
 def expand_braces(name):

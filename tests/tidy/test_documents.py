@@ -18,6 +18,9 @@ CASES = [
                                  "[6](#two) [7](d/b.md#one) [8](b.md)\n",
                          "d/b.md": "# Two\n# Two\n[1](../a.md)\n\n    # One\n"}, ["to #two:", "to d/b.md#one:", "to b.md:"]),
     (rules.check_index, {"docs/README.md": "[A](a.md)", "docs/a.md": "", "docs/b.md": ""}, ["docs/b.md"]),
+    (rules.check_pinned_versions, {"docs/compatibility.md": "| `a` | [1](../p) |\n| old `a` | [0.9](../p) |\n| `b` | [1.2](../p) |\n"
+                                                            "| `c` | [3](../p) |\n| `d` | [4](../p) |\n| e | 5 |\n",
+                                   "p": "a[x,y]==1 a v0.9 b@1.2.1 c==3 c==2 c-d==4"}, ["`b` in", "`c` in", "`d` in"]),
     (rules.check_named_files, {"a.md": "`a.c` `log/a` `log/` `log/*.c` `test_one` `test_a` `b.c` `log/b` `log/a.{c,h}` `test_two`",
                                "log/a.c": "", "tests/test_a.py": "def test_one():"}, ["b.c", "log/b", "log/a.{c,h}", "test_two"]),
     (rules.check_named_metrics, {"docs/a.md": "`weir_a` `weir_b`", "broker/monitor/metrics.def": "METRIC(weir_a,"}, ["weir_b"]),

@@ -31,22 +31,6 @@ def test_each_recorded_difference_from_kafka_is_documented():
     assert not [(reason, path) for reason, path in sorted(reasons) if plain(reason).removesuffix(".") not in page]
 
 
-def test_versions_of_clients_and_applications_are_those_that_are_tested():
-    """Each version that the tests pin is in the row of its client or application, and that row has no other."""
-    pins = "".join((ROOT / "tests" / path).read_text() for path in (
-        "clients/toolchain.py", "clients/go/go.mod", "clients/node/package.json", "harness/pom.xml"))
-    page = (ROOT / "docs/compatibility.md").read_text()
-    packages = {"Java client": "kafka-clients", "confluent-kafka": "confluent-kafka", "franz-go": "franz-go", "sarama": "sarama",
-                "kafka-go": "kafka-go", "kafka-python": "kafka-python", "aiokafka": "aiokafka", "kafkajs": "kafkajs",
-                "@platformatic": "@platformatic/kafka",
-                "Kafka Streams": "kafka-streams", "Kafka Connect": "connect-runtime", "Flink": "flink-clients",
-                "MirrorMaker": "connect-mirror", "command-line tools": "kafka-tools"}
-    for name, package in packages.items():
-        pinned = re.findall(rf'{package}(?:==| v|": "|</artifactId><version>)([\d.]+)', pins)
-        documented = ", ".join(re.findall(rf"(?m)^\|[^|]*{name}[^|]*\| (\d[\d., ]*) \|", page)).split(", ")
-        assert set(documented) == set(pinned), name
-
-
 def test_make_test_installs_every_python_package_that_the_tests_import():
     """It imports all tests, also those that it doesn't run. The programs of clients and packages, and the oracles, have an environment of their own."""
     files = [path for path in (ROOT / "tests").rglob("*.py") if path.parent not in (ROOT / "tests/clients/python", ROOT / "tests/packages/programs")]

@@ -4,7 +4,10 @@
  *    the connection and still wait. Only a live body and http_watch_client() need to notice that the client
  *    has gone.
  * 2. The connection is kept for another request only after a complete request. So no part of a refused
- *    request is ever taken for a new request. */
+ *    request is ever taken for a new request.
+ * 3. A live response keeps its connection like any other, because some clients take a closed connection for
+ *    the end of the response, and drop the bytes that they haven't processed yet. But what a client sends
+ *    during a live response is discarded, and then the connection closes after the response. */
 #include "base/check.h"
 #include "base/crypto/crypto.h"
 #include "base/text/text.h"
@@ -52,10 +55,12 @@ static bool is_reading(const struct exchange *x)
 }
 
 /* Returns true if the client's further bytes are read only to be discarded, or to notice that the client has
- * gone. */
+ * gone. While the last piece of a live response is being sent, the next request may already arrive. */
 static bool drops_input(const struct exchange *x)
 {
-    return x->state == ENDING || x->is_live;
+    const struct session *s = x->conn->session;
+
+    return x->state == ENDING || (x->is_live && (x->body || !s->keeps_alive));
 }
 
 static bool wants_input(const struct http_conn *c)
@@ -98,8 +103,11 @@ static void read_request(struct http_conn *c)
     struct session *s = c->session;
     struct exchange *x = current_exchange(c);
 
-    if (!is_reading(x))
-        return; /* The bytes wait for the end of the response, after which they may be dropped. */
+    if (!is_reading(x)) {
+        if (drops_input(x))
+            s->keeps_alive = false;
+        return; /* Unless they are dropped, the bytes wait for the end of the response. */
+    }
     if (!x) {
         x = exchange_new(c, 0);
         s->reader = http_reader_new(&x->request, &x->received);
@@ -188,15 +196,18 @@ static void write_head(struct exchange *x, int status, struct slice headers)
     struct http_conn *c = x->conn;
     struct session *s = c->session;
     const struct http_framing framing = http_reader_framing(s->reader);
-    /* With keep-alive, clients that send requests without a pause could keep all connections busy. */
-    const bool is_crowded = c->http->n_places > c->http->options.conns_max / 2;
+    /* With keep-alive, clients that send requests without a pause could keep all connections busy. Closing
+     * is no remedy in a server with HTTP/2, because such clients could use that protocol instead. */
+    const bool is_crowded = !c->http->options.http2 && c->http->n_places > c->http->options.conns_max / 2;
     const bool is_served_whole = x->state == SERVING && x->is_complete;
     const bool is_refused_without_body = x->state == ADMITTING && x->body_min == 0;
 
-    s->keeps_alive = framing.keep_alive && is_served_whole && !x->is_live && !is_crowded;
-    s->has_sent_all = !framing.keep_alive && (x->is_complete || is_refused_without_body);
     /* Without chunks, a body of unknown length ends when the connection closes. */
     s->is_chunked = x->body && framing.is_http_1_1 && (!x->is_live || x->body->marks_end);
+    s->has_sent_all = !framing.keep_alive && (x->is_complete || is_refused_without_body);
+    s->keeps_alive = framing.keep_alive && is_served_whole && !is_crowded;
+    if (x->is_live && (!s->is_chunked || c->unread.len > 0))
+        s->keeps_alive = false;
     bytes_printf(&c->output, "HTTP/1.1 %d %s\r\n%s%.*s%s\r\n", status, reason_phrase(status),
                  s->keeps_alive ? "" : "Connection: close\r\n", STR(headers),
                  s->is_chunked ? "Transfer-Encoding: chunked\r\n" : "");
@@ -254,7 +265,7 @@ static void finish_exchange(struct exchange *x)
 
     http_reader_drop(s->reader);
     s->reader = NULL;
-    if (s->has_sent_all || (x->is_live && x->is_complete)) {
+    if (s->has_sent_all || (x->is_live && x->is_complete && !s->keeps_alive)) {
         stream_close(&c->stream);
         return;
     }

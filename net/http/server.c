@@ -196,13 +196,13 @@ static bool end_if_gone(struct exchange *x)
 
 /* ---- Places ---- */
 
-/* Returns true if the request counts in http_count_busy(), and so keeps its place. With HTTP/2, a client can
- * keep the server waiting for the end of a request whose route takes no body. admit() doesn't limit such
- * requests, so they don't count as busy. */
+/* Returns true if the request counts in http_count_busy(), and so keeps its place. A client can keep the
+ * server waiting for the body of a GET, or with HTTP/2 for the end of a request whose route takes no body.
+ * admit() doesn't limit such requests, so they don't count as busy. */
 static bool is_busy(const struct exchange *x)
 {
     if (x->state == READING_BODY)
-        return x->request.route->body_max > 0;
+        return x->request.route->body_max > 0 && strcmp(x->request.method, "GET") != 0;
     if (x->state == RESPONDING)
         return x->is_live;
     return is_with_owner(x);

@@ -23,7 +23,8 @@
  * 2. A client has HTTP_REQUEST_MS to send a head, HTTP_PIECE_MS for each piece of a body in either direction,
  *    and HTTP_IDLE_MS between two requests. With HTTP/2 the client has HTTP2_IDLE_MS between two requests,
  *    because some HTTP/2 clients never reconnect.
- * 3. While more than half of the places are in use, each HTTP/1.1 connection is closed after its response. */
+ * 3. While more than half of the places are in use, a server without HTTP/2 closes each connection after its
+ *    response. */
 #pragma once
 #include "net/http/request.h"
 
@@ -131,10 +132,11 @@ struct http_body {
     void (*end)(struct http_body *body);
     /* True for an open-ended response, whose data appears over time. more() may then append nothing, and the
      * server waits for http_resume() before it calls more() again. Such a response has no time limit, so
-     * allow it only for trusted clients. With HTTP/1.1, the connection closes when the response ends. */
+     * allow it only for trusted clients. */
     bool is_live;
     /* True to use HTTP/1.1's chunked encoding even if `is_live` is set, so that the client can tell a
-     * complete response from one that was cut off. */
+     * complete response from one that was cut off. Without that, the connection closes when the response
+     * ends. */
     bool marks_end;
 };
 /* Responds with the status 200, and with a body that is produced piece by piece. */

@@ -75,6 +75,46 @@ static void on_delay_over(struct timer *timer)
     http_admit(container_of(timer, struct delay, timer)->request);
 }
 
+/* A live body that ends after ECHO_SLOW_MS. */
+struct late {
+    struct http_body body;
+    struct delay delay;
+    bool has_ended;
+};
+
+static bool write_late_piece(struct http_body *body, struct bytes *to)
+{
+    const bool has_ended = container_of(body, struct late, body)->has_ended;
+
+    if (has_ended)
+        bytes_printf(to, "late");
+    return !has_ended;
+}
+
+static void end_late(struct http_body *body)
+{
+    timer_stop(&container_of(body, struct late, body)->delay.timer);
+}
+
+static void on_late_piece_due(struct timer *timer)
+{
+    struct late *l = container_of(timer, struct late, delay.timer);
+
+    l->has_ended = true;
+    http_resume(l->delay.request);
+}
+
+static void serve_late(struct http_request *r)
+{
+    const struct http_world *w = r->arg;
+    struct late *l = arena_alloc(&r->arena, sizeof(*l));
+
+    *l = (struct late){{.more = write_late_piece, .end = end_late, .is_live = true, .marks_end = true},
+                       .delay = {.timer.fire = on_late_piece_due, .request = r}};
+    timer_set(w->loop, &l->delay.timer, loop_now(w->loop) + ECHO_SLOW_MS * NS_PER_MS);
+    http_respond_in_pieces(r, HTTP_TEXT, &l->body);
+}
+
 static void admit(struct http_request *r)
 {
     const struct http_world *w = r->arg;
@@ -97,6 +137,8 @@ static const struct http_route routes[] = {
     {"POST", "/echo", serve_echo, ECHO_BODY_MAX, NULL},
     {"GET", "/pieces", serve_pieces, 0, NULL},
     {"GET", "/live", serve_pieces, 0, NULL},
+    {"GET", "/echo", serve_echo, ECHO_BODY_MAX, NULL},
+    {"POST", "/late", serve_late, 0, NULL},
     {"POST", "/stream", serve_mirror, HTTP_STREAMED, NULL},
     {"POST", "/hold", serve_mirror, HTTP_STREAMED, NULL},
     {0},

@@ -2,6 +2,7 @@
  *
  *   POST /echo     responds with [BODY]           GET /pieces   responds with "piece" three times
  *   GET  /live     sends "piece" and then waits   POST /stream  sends each part of its body back as it arrives
+ *   GET  /echo     does the same as POST /echo    POST /late    sends "late" after ECHO_SLOW_MS, as a live body
  *   POST /hold     never takes its streamed body
  *
  * A request with the header Refuse gets 403. One with the header Slow is admitted after ECHO_SLOW_MS. */

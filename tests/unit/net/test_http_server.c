@@ -134,6 +134,80 @@ TEST(http_server, a_live_body_ends_with_its_connection)
     http_world_drop(&w);
 }
 
+#define LATE "POST /late HTTP/1.1\r\n\r\n"
+
+/* A live body that ends by itself leaves the connection open for the next request. */
+TEST(http_server, a_live_body_keeps_its_connection)
+{
+    struct http_world w;
+
+    http_echo_init(&w);
+    CHECK(strstr(http_world_send(&w, SLICE(LATE), 2 * ECHO_SLOW_MS), "late\r\n0\r\n\r\n"));
+    CHECK(w.is_connected);
+    const char *got = http_world_send(&w, SLICE(NEXT), 10);
+
+    CHECK(strstr(got, "[next]"));
+    CHECK(!strstr(got, "Connection: close"));
+    http_world_drop(&w);
+}
+
+static const struct {
+    const char *with_request, *during_response;
+} early_bytes[] = {{LATE NEXT, ""}, {LATE, NEXT}, {LATE "PO", "ST /echo HTTP/1.1\r\n\r\n"}};
+
+/* Bytes that arrive before the end of a live body are no request, and end the connection after that body. */
+TEST_EACH(http_server, closes_after_a_live_body_that_has_dropped_bytes, early_bytes)
+{
+    struct http_world w;
+
+    http_echo_init(&w);
+    (void)http_world_send(&w, SLICE(row->with_request), ECHO_SLOW_MS / 2);
+    const char *got = http_world_send(&w, SLICE(row->during_response), 2 * ECHO_SLOW_MS);
+
+    CHECK_STR(strstr(got, "late"), "late\r\n0\r\n\r\n");
+    CHECK(!w.is_connected);
+    http_world_drop(&w);
+}
+
+/* Such bytes don't keep the server from noticing that the client has gone. */
+TEST_EACH(http_server, a_live_body_ends_with_a_client_that_has_sent_more, early_bytes)
+{
+    struct http_world w;
+
+    http_echo_init(&w);
+    (void)http_world_send(&w, SLICE(row->with_request), 1);
+    (void)http_world_send(&w, SLICE(row->during_response), 1);
+    CHECK_EQ(http_count_busy(w.http), 1);
+    http_world_disconnect(&w);
+    CHECK_EQ(http_count_busy(w.http), 0);
+    http_world_drop(&w);
+}
+
+/* A client that holds back the body of a GET may lose its place to another client. */
+TEST(http_server, waiting_for_the_body_of_a_get_is_not_busy)
+{
+    struct http_world w;
+
+    http_echo_init(&w);
+    (void)http_world_send(&w, SLICE("GET /echo HTTP/1.1\r\nContent-Length: 2\r\n\r\n{"), 10);
+    CHECK_EQ(http_count_busy(w.http), 0);
+    CHECK(strstr(http_world_send(&w, SLICE("}"), 10), "[{}]"));
+    http_world_drop(&w);
+}
+
+/* Only a server without HTTP/2 closes a connection after its response because most places are in use. */
+TEST(http_server, a_crowded_server_with_http2_keeps_its_connections)
+{
+    for (int has_http2 = 0; has_http2 < 2; has_http2++) {
+        struct http_world w;
+
+        http_echo_init_http2(&w, has_http2 ? &http2_protocol : NULL, 1);
+        CHECK(strstr(http_world_send(&w, SLICE(NEXT), 2 * HTTP_REQUEST_MS), "[next]"));
+        CHECK_EQ(w.is_connected, has_http2);
+        http_world_drop(&w);
+    }
+}
+
 /* A streamed body reaches its route in parts, without a time limit. */
 TEST(http_server, streams_a_body)
 {

@@ -143,13 +143,31 @@ static bool (*const handlers[SQL_STATEMENT_KINDS])(struct sql_run *r) = {
     [SQL_STATEMENT_RUN_SCRIPT] = refuse_script,
 };
 
+/* Returns the session's settings, and for each property that the session hasn't set, the server's default. */
+static struct properties settings_in_force(const struct sql_session *session, struct arena *a)
+{
+    const bool takes_requests = session->options.is_server && !session->options.is_headless;
+    struct properties all = {0};
+
+    each_value (setting, session->settings)
+        *vector_add(a, &all) = setting;
+    each_value (setting, session->options.defaults)
+        if (!properties_get(&all, setting.name))
+            *vector_add(a, &all) = setting;
+    if (!properties_get(&all, SQL_OFFSET_RESET))
+        *vector_add(a, &all) =
+            (struct property){.name = SQL_OFFSET_RESET, .value = takes_requests ? "latest" : "earliest"};
+    return all;
+}
+
 /* The statement is first parsed without the types of CREATE TYPE. Only if that fails is the catalog read, so
  * most statements cost no request here. */
 const struct sql_statement *sql_engine_parse(struct sql_engine *engine, struct arena *a, struct slice text,
                                              struct sql_error *e)
 {
     struct sql_session *session = &engine->session;
-    const struct slice plain = sql_variables_replace(a, text, &session->settings, &session->variables, e);
+    const struct properties settings = settings_in_force(session, a);
+    const struct slice plain = sql_variables_replace(a, text, &settings, &session->variables, e);
     struct sql_error failure;
 
     if (text.p && !plain.p)
@@ -183,12 +201,7 @@ static bool execute(struct sql_session *session, struct sql_run *r)
     fresh.session = session;
     fresh.cluster = session->cluster;
     fresh.resolver.resolve = sql_resolve;
-    each_value (setting, session->settings)
-        *vector_add(r->arena, &fresh.settings) = setting;
-    if (!properties_get(&fresh.settings, SQL_OFFSET_RESET))
-        *vector_add(r->arena, &fresh.settings) = (struct property){
-            .name = SQL_OFFSET_RESET,
-            .value = session->options.is_server && !session->options.is_headless ? "latest" : "earliest"};
+    fresh.settings = settings_in_force(session, r->arena);
     do {
         *r = fresh;
         *r->outcome = (struct sql_outcome){0};

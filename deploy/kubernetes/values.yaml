@@ -79,6 +79,7 @@ sql:
   replicas: 1
   tlsSecret: "" # has tls.crt and tls.key for the name of their Service. It is needed with security.authoritySecret
   passwordSecret: "" # has the `password` of the user weir-sql
+  properties: {} # the servers' defaults for SET, such as {ksql.streams.auto.offset.reset: earliest}
   resources:
     requests: {cpu: 100m, memory: 256Mi}
     limits: {memory: 2Gi}

@@ -82,11 +82,13 @@ bool sql_commands_write_one(struct sql_commands *all, const char *principal, con
 void sql_commands_write_all(struct sql_commands *all, const char *principal, struct json *j)
 {
     json_open(j, NULL, '{');
+    json_open(j, "commandStatuses", '{');
     pthread_mutex_lock(&all->lock);
     each (entry, *all)
         if (strcmp(entry->principal, principal) == 0)
             json_str(j, entry->id, "SUCCESS");
     pthread_mutex_unlock(&all->lock);
+    json_close(j, '}');
     json_close(j, '}');
 }
 

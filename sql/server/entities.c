@@ -158,6 +158,7 @@ static void write_plan(struct json *j, const struct sql_explanation *plan, const
     json_close(j, ']');
     write_array_of_one(j, "sinks", plan->sink ? plan->sink->name : NULL);
     json_str(j, "topology", "");
+    json_str(j, "consumerGroupId", "");
     json_str(j, "executionPlan", plan->steps ?: "");
     json_open(j, "overriddenProperties", '{');
     each (setting, *settings)
@@ -355,6 +356,25 @@ static void list_types(const struct sql_entity *x)
     json_close(x->json, '}');
 }
 
+/* Names the settings that the request has made, and those that nobody has made. ksqlDB's CLI shows all other
+ * settings as the server's. */
+static void write_origins(struct json *j, const struct sql_outcome *o)
+{
+    json_open(j, "overwrittenProperties", '[');
+    each (setting, o->own_settings)
+        json_str(j, NULL, setting->name);
+    json_close(j, ']');
+    json_open(j, "defaultProperties", '[');
+    each (setting, o->properties) {
+        const bool is_of_server =
+            properties_get(&o->defaults, setting->name) || strcmp(setting->name, "ksql.service.id") == 0;
+
+        if (!is_of_server && !properties_get(&o->own_settings, setting->name))
+            json_str(j, NULL, setting->name);
+    }
+    json_close(j, ']');
+}
+
 static void list_names_and_values(const struct sql_entity *x)
 {
     const bool are_settings = x->statement->list == SQL_LIST_PROPERTIES;
@@ -372,10 +392,8 @@ static void list_names_and_values(const struct sql_entity *x)
         json_close(j, '}');
     }
     json_close(j, ']');
-    if (are_settings) {
-        write_empty_array(j, "overwrittenProperties");
-        write_empty_array(j, "defaultProperties");
-    }
+    if (are_settings)
+        write_origins(j, x->outcome);
 }
 
 void sql_entity_write_list(const struct sql_entity *x)

@@ -64,17 +64,25 @@ static const char *command_id(const struct sql_entity *x)
                         kind->action);
 }
 
-/* Writes the entity for a statement that changes the catalog, and remembers the change for /status. */
+/* Writes the entity for a statement that changes the catalog, and remembers the change for /status.
+ *
+ * A statement that has nothing to do because of IF [NOT] EXISTS counts as a change too, unless it would have
+ * created a stream or a table. ksqlDB's Java client throws at any warning but that one, which it recognizes
+ * by the words "Cannot add". */
 static void write_change(struct sql_job *job, const struct sql_entity *x)
 {
     const struct sql_command command = {.principal = job->principal,
                                         .id = command_id(x),
                                         .message = x->outcome->message ?: "",
                                         .query_id = x->outcome->query_id};
+    const enum sql_statement_kind kind = x->statement->kind;
+    const bool creates_source = kind == SQL_STATEMENT_CREATE || kind == SQL_STATEMENT_CREATE_AS;
 
-    if (x->outcome->is_warning) {
+    if (x->outcome->is_warning && creates_source) {
         json_str(x->json, "@type", "warning_entity");
-        json_str(x->json, "message", command.message);
+        json_str(x->json, "message",
+                 arena_printf(x->arena, "Cannot add %s `%s`: %s", x->statement->is_table ? "table" : "stream",
+                              x->statement->name.text, command.message));
         return;
     }
     json_str(x->json, "@type", "currentStatus");

@@ -1,6 +1,7 @@
 /* Reads the arguments of the REST API's requests, and writes its errors. */
 #include "sql/server/rest.h"
 #include "base/text/text.h"
+#include "sql/statements/settings.h"
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -90,6 +91,16 @@ static const char *scalar_text(struct arena *a, const struct doc *value)
     return text;
 }
 
+/* Returns true if a property of the body's object `member` is skipped, whatever its value is. ksqlDB refuses
+ * an unknown property only at the older endpoints, whose body has "ksql" and "streamsProperties". */
+static bool is_skipped(const struct doc *body, const char *member, const char *name)
+{
+    const enum sql_property_use use = sql_property_use(name);
+    const bool refuses_unknown = doc_get(body, "ksql") && strcmp(member, "streamsProperties") == 0;
+
+    return use == SQL_PROPERTY_IGNORED || (use == SQL_PROPERTY_UNKNOWN && !refuses_unknown);
+}
+
 /* Calls `set` for each name and value of the object `member` of the body, which may be missing or null. */
 static bool apply_map(struct sql_job *job, const struct doc *body, const char *member,
                       typeof(sql_engine_set) *set, struct sql_error *e)
@@ -102,6 +113,8 @@ static bool apply_map(struct sql_job *job, const struct doc *body, const char *m
         const char *name = (const char *)map->v[i].name.p;
         const char *value = scalar_text(&job->arena, &map->v[i]);
 
+        if (set == sql_engine_set && is_skipped(body, member, name))
+            continue;
         if (!value)
             return sql_fail(e, "%s in %s must be a string, a number or a boolean", name, member);
         if (!set(job->engine, name, value, e))

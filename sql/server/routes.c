@@ -7,7 +7,13 @@
 #include "sql/server/rest.h"
 #include "sql/statements/settings.h"
 
-enum { CONNS_MAX = 1024, HEAD_MAX = 16 << 10 };
+enum {
+    CONNS_MAX = 1024,
+    HEAD_MAX = 16 << 10,
+    GET_BODY_MAX = 16 << 10, /* ksqlDB's Java client sends JSON with each GET. No route reads that body. */
+};
+
+#define KSQL_VERSION "0.29.0" /* ksqlDB's clients choose their requests by this version. */
 
 #define COMMAND_PATH  "/status/{object}/{name}/{action}"
 #define PROPERTY_PATH "/is_valid_property/{name}"
@@ -64,13 +70,46 @@ static void serve_info(struct http_request *r)
 
     json_open(&j, NULL, '{');
     json_open(&j, "KsqlServerInfo", '{');
-    json_str(&j, "version", "0.29.0"); /* ksqlDB's clients choose their requests by this version. */
+    json_str(&j, "version", KSQL_VERSION);
     json_str(&j, "weirVersion", WEIR_VERSION_TEXT);
     json_str(&j, "kafkaClusterId", routes->cluster_id);
     json_str(&j, "ksqlServiceId", routes->shared.engine.service_id);
     json_str(&j, "serverStatus", "RUNNING");
     json_close(&j, '}');
     json_close(&j, '}');
+    respond_json(r, 200, j.out);
+}
+
+static void write_cluster_ids(struct json *j, const char *name, const struct sql_routes *routes)
+{
+    json_open(j, name, '{');
+    json_str(j, "id", "");
+    json_open(j, "scope", '{');
+    json_raw(j, "path", SLICE("[]"));
+    json_open(j, "clusters", '{');
+    json_str(j, "kafka-cluster", routes->cluster_id);
+    json_str(j, "ksql-cluster", routes->shared.engine.service_id);
+    json_close(j, '}');
+    json_close(j, '}');
+    json_close(j, '}');
+}
+
+static void serve_metadata(struct http_request *r)
+{
+    struct json j = {.out = &(struct bytes){.heap = r->arena.heap}};
+
+    json_open(&j, NULL, '{');
+    json_str(&j, "version", KSQL_VERSION);
+    write_cluster_ids(&j, "clusterId", r->arg);
+    json_close(&j, '}');
+    respond_json(r, 200, j.out);
+}
+
+static void serve_cluster_ids(struct http_request *r)
+{
+    struct json j = {.out = &(struct bytes){.heap = r->arena.heap}};
+
+    write_cluster_ids(&j, NULL, r->arg);
     respond_json(r, 200, j.out);
 }
 
@@ -140,8 +179,8 @@ static bool is_allowed_host(const struct sql_routes *routes, const struct http_r
     return !routes->is_on_loopback && !(names_queries && http_is_from_browser(r));
 }
 
-/* Admits the request of a known caller: at once, or in its turn if it needs a worker. Only routes with a
- * worker have a body, so their turns limit the connections that are busy. */
+/* Admits the request of a known caller: at once, or in its turn if it needs a worker. Each POST needs a
+ * worker, so the turns limit the connections that are busy. */
 static void admit_caller(struct http_request *r, const char *principal)
 {
     const struct sql_routes *routes = r->arg;
@@ -167,8 +206,6 @@ static void admit(struct http_request *r)
         respond_text(r, 403, "Web pages can't call this server.");
     else if (!is_allowed_host(routes, r))
         respond_text(r, 403, "Use the name localhost, or an IP address.");
-    else if (strcmp(r->method, "GET") == 0 && http_header(r, "Transfer-Encoding").p)
-        respond_text(r, 400, "A GET has no body.");
     else if (routes->logins && !(r->route && r->route->serve == serve_health))
         sql_log_in(routes->logins, r, admit_caller);
     else
@@ -179,13 +216,15 @@ static void admit(struct http_request *r)
 #define JOB(body_max, ...) sql_workers_serve, body_max, &(const struct sql_handler){.run = __VA_ARGS__}
 
 static const struct http_route table[] = {
-    {"GET", "/", serve_info, 0, NULL},
-    {"GET", "/info", serve_info, 0, NULL},
-    {"GET", "/healthcheck", serve_health, 0, NULL},
-    {"GET", "/status", serve_commands, 0, NULL},
-    {"GET", COMMAND_PATH, serve_command, 0, NULL},
-    {"GET", PROPERTY_PATH, serve_property_check, 0, NULL},
-    {"GET", "/metrics", JOB(0, sql_rest_metrics, .ends_with_client = true)},
+    {"GET", "/", serve_info, GET_BODY_MAX, NULL},
+    {"GET", "/info", serve_info, GET_BODY_MAX, NULL},
+    {"GET", "/v1/metadata", serve_metadata, GET_BODY_MAX, NULL},
+    {"GET", "/v1/metadata/id", serve_cluster_ids, GET_BODY_MAX, NULL},
+    {"GET", "/healthcheck", serve_health, GET_BODY_MAX, NULL},
+    {"GET", "/status", serve_commands, GET_BODY_MAX, NULL},
+    {"GET", COMMAND_PATH, serve_command, GET_BODY_MAX, NULL},
+    {"GET", PROPERTY_PATH, serve_property_check, GET_BODY_MAX, NULL},
+    {"GET", "/metrics", JOB(GET_BODY_MAX, sql_rest_metrics, .ends_with_client = true)},
     {"POST", "/ksql", JOB(SQL_REST_BODY_MAX, sql_rest_ksql)},
     {"POST", "/query", JOB(SQL_REST_BODY_MAX, sql_rest_query, .ends_with_client = true)},
     {"POST", "/query-stream", JOB(SQL_REST_BODY_MAX, sql_rest_query_stream, .ends_with_client = true)},

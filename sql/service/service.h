@@ -16,7 +16,8 @@
 /* The options of sql_service_start(). All that they point to must outlive the service. */
 struct sql_service_options {
     const char *service_id;
-    const char *name;      /* this process's name for display, such as "host:8088" */
+    /* This process's name for display, such as "host:8088". ksqlDB's CLI requires a colon and a number. */
+    const char *name;
     const char *state_dir; /* the directory for the queries' files; NULL for temporary files */
     /* The server's local copies of tables, which the service tells about changes of the declared tables; may
      * be NULL. */

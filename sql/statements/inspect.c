@@ -110,6 +110,8 @@ bool sql_run_show(struct sql_run *r)
         return true;
     case SQL_LIST_PROPERTIES:
         r->outcome->properties = sql_settings_with_defaults(r->arena, &r->settings);
+        r->outcome->own_settings = r->session->settings;
+        r->outcome->defaults = r->session->options.defaults;
         *vector_add(r->arena, &r->outcome->properties) =
             (struct property){.name = "ksql.service.id", .value = r->session->options.service_id};
         return true;

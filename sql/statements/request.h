@@ -17,6 +17,8 @@ struct sql_options {
      * declarations). And a one-time query may use declarations that were read up to 200 ms ago, if they have
      * all names in the query. */
     bool is_server;
+    /* The settings that apply where the session has none of its own, as sql_settings_put() has stored them. */
+    struct properties defaults;
     /* If set, EXPLAIN gives the query as Flink SQL that connects to these brokers, in place of the query's
      * steps. */
     const char *flink_brokers;
@@ -79,8 +81,10 @@ struct sql_outcome {
     struct sql_topics topics;               /* set by SHOW TOPICS */
     struct sql_fields types;                /* set by SHOW TYPES */
     struct properties properties;           /* set by SHOW PROPERTIES and SHOW VARIABLES */
-    const struct sql_function *function;    /* set by DESCRIBE FUNCTION, but not by SHOW FUNCTIONS */
-    struct sql_explanation {                /* set by EXPLAIN */
+    /* Set by SHOW PROPERTIES: the settings that the session has made, and the server's defaults. */
+    struct properties own_settings, defaults;
+    const struct sql_function *function; /* set by DESCRIBE FUNCTION, but not by SHOW FUNCTIONS */
+    struct sql_explanation {             /* set by EXPLAIN */
         const char *steps;
         struct sql_columns columns;
         VECTOR(const struct sql_source *) inputs;

@@ -33,7 +33,7 @@ struct sql_run {
     const struct sql_statement *statement;
     /* Rows to insert in place of the statement's VALUES; NULL if there are none. */
     struct sql_json_rows *json_rows;
-    struct properties settings; /* the session's settings, always with a value for 'auto.offset.reset' */
+    struct properties settings; /* the settings in force, always with a value for 'auto.offset.reset' */
     struct sql_output *output;
     struct sql_outcome *outcome;
     struct sql_error *e;

@@ -6,6 +6,7 @@
 #include "sql/once/query.h"
 #include "sql/syntax/parse.h"
 #include <fnmatch.h>
+#include <stdio.h>
 
 enum { VARIABLES_MAX = 1000, NAME_BYTES_MAX = 255, ALL_VALUES_MIB = 1 };
 
@@ -27,45 +28,62 @@ static const struct setting {
     {0},
 };
 
-/* The properties that SET accepts and forgets. Each row has a pattern for the name, and the only value that
- * weir has for that property. Without a value, any is accepted, because none changes a result. */
-static const char *const without_effect[][2] = {
+/* The other properties that ksqlDB knows, as patterns. The first row that matches a name counts. */
+
+/* These switches are accepted with the one value that describes what weir does. */
+static const char *const switches[][2] = {
+    {"*isolation.level", "read_committed"},
     {"ksql.cast.strings.preserve.nulls", "true"},
     {"ksql.create.or.replace.enabled", "true"},
+    {"ksql.create.topic.inherit.source.replicas.enabled", "true"},
     {"ksql.fail.on.deserialization.error", "false"},
     {"ksql.fail.on.production.error", "false"},
     {"ksql.functions.substring.legacy.args", "false"},
     {"ksql.headers.columns.enabled", "true"},
     {"ksql.insert.into.values.enabled", "true"},
+    {"ksql.json_sr.converter.deserializer.enabled", "true"},
     {"ksql.lambdas.enabled", "true"},
     {"ksql.nested.error.set.null", "true"},
+    {"ksql.new.query.planner.enabled", "false"},
     {"ksql.pull.queries.enable", "true"},
     {"ksql.suppress.enabled", "true"},
     {"ksql.timestamp.throw.on.invalid", "false"},
     {"ksql.windowed.session.key.legacy", "false"},
-    {"*isolation.level", "read_committed"},
-    {"ksql.internal.topic.*"},
-    {"ksql.new.query.planner.enabled", "false"},
-    {"ksql.query.*"},
-    {"ksql.runtime.*"},
-    {"ksql.sink.window.*"},
-    {"ksql.source.table.*"},
-    {"ksql.suppress.buffer.*"},
-    {"*.ms"},
-    {"*.bytes"},
-    {"*.size"},
-    {"*acks"},
-    {"*compression.type"},
-    {"*max.poll.records"},
-    {"*retries"},
-    {"__emit.interval.ms.*"},
-    {"buffered.records.per.partition"},
-    {"num.standby.replicas"},
-    {"num.stream.threads"},
-    {"processing.guarantee"},
-    {"replication.factor"},
-    {"rocksdb.*"},
-    {"topology.optimization"},
+    {0},
+};
+
+static const struct {
+    enum sql_property_use use;
+    const char *patterns;
+} without_effect[] = {
+    /* In ksqlDB, these would change which records are read, what a query computes, or where it writes. */
+    {SQL_PROPERTY_CHECKED,
+     "*timestamp.extractor *exception.handler* *interceptor.classes *serde* *serializer "
+     "*partitioner.class *partitioner.ignore.keys processor.wrapper.class "
+     "default.client.supplier errors.dead.letter.* ksql.functions.*"},
+    /* These would restrict the server's users, for which weir has only ACLs. */
+    {SQL_PROPERTY_CHECKED, "ksql.hidden.topics ksql.readonly.topics ksql.properties.overrides.*list "
+                           "ksql.security.extension.class"},
+    {SQL_PROPERTY_IGNORED, "*.ms *.bytes *.size *.seconds"},
+    {SQL_PROPERTY_OF_SERVER, "*bootstrap.servers *security.* *sasl.* *ssl.* config.providers* enable.fips* "
+                             "ksql.access.* ksql.schema.registry.* ksql.service.id"},
+    /* Kafka's clients */
+    {SQL_PROPERTY_IGNORED, "*acks *retries *compression.* *max.poll.records admin.* *.consumer.* client.* "
+                           "allow.* buffer.memory* check.crcs enable.* exclude.internal.topics group.* "
+                           "internal.* max.in.flight.* metadata.* metric* partition.* partitioner.* share.* "
+                           "transaction*"},
+    /* Kafka Streams */
+    {SQL_PROPERTY_IGNORED, "__emit.* acceptable.recovery.lag application.* buffered.records.per.partition "
+                           "built.in.* *dsl.store* ensure.* max.warmup.replicas num.* processing.guarantee "
+                           "rack.* replication.factor rocksdb.* state.dir task.* topic.* topology.* "
+                           "upgrade.from"},
+    /* ksqlDB's own machinery */
+    {SQL_PROPERTY_IGNORED, "ksql.authorization.cache.* ksql.client.* ksql.connect.* ksql.deployment.type "
+                           "ksql.endpoint.* ksql.error.* ksql.extension.dir ksql.internal.* ksql.kafka.* "
+                           "ksql.metastore.* ksql.metrics.* ksql.persistent.prefix ksql.properties.* "
+                           "ksql.proxy.* ksql.query* ksql.resource.* ksql.runtime.* ksql.shared.* "
+                           "ksql.sink.window.* ksql.source.table.* ksql.suppress.buffer.* ksql.transient.* "
+                           "ksql.udf* request.ksql.*"},
     {0},
 };
 
@@ -118,31 +136,67 @@ static const char *skip_prefix(const char *name, const char *prefix)
     return strncasecmp(name, prefix, strlen(prefix)) == 0 ? name + strlen(prefix) : name;
 }
 
+/* Returns the name without the prefixes that hand a property on to Kafka Streams and to its clients. */
+static const char *plain_name(const char *name)
+{
+    const char *plain =
+        skip_prefix(skip_prefix(skip_prefix(name, "ksql.streams."), "consumer."), "producer.");
+
+    return strcasecmp(plain, "statestore.cache.max.bytes") == 0 ? "cache.max.bytes.buffering" : plain;
+}
+
+static const struct setting *find_setting(const char *name)
+{
+    for (const struct setting *s = known; s->name; s++)
+        if (strcasecmp(s->name, plain_name(name)) == 0)
+            return s;
+    return NULL;
+}
+
+/* Returns the only value that a switch may have, or NULL if the property is no switch. */
+static const char *value_of_switch(const char *name)
+{
+    for (int i = 0; switches[i][0]; i++)
+        if (fnmatch(switches[i][0], plain_name(name), FNM_CASEFOLD) == 0)
+            return switches[i][1];
+    return NULL;
+}
+
+enum sql_property_use sql_property_use(const char *name)
+{
+    char pattern[64];
+
+    if (find_setting(name) || value_of_switch(name))
+        return SQL_PROPERTY_CHECKED;
+    for (int i = 0; without_effect[i].patterns; i++)
+        for (struct slice rest = SLICE(without_effect[i].patterns), word; slice_cut(&rest, ' ', &word);) {
+            snprintf(pattern, sizeof(pattern), "%.*s", STR(word));
+            if (fnmatch(pattern, plain_name(name), FNM_CASEFOLD) == 0)
+                return without_effect[i].use;
+        }
+    return SQL_PROPERTY_UNKNOWN;
+}
+
 bool sql_settings_put(struct heap *heap, struct properties *settings, const char *name, const char *value,
                       struct sql_error *e)
 {
-    const char *plain = skip_prefix(skip_prefix(name, "ksql.streams."), "consumer.");
+    const struct setting *setting = find_setting(name);
+    const char *only_value = value_of_switch(name);
     struct slice checked = value ? SLICE(value) : SLICE_NULL;
 
-    if (strcasecmp(plain, "statestore.cache.max.bytes") == 0)
-        plain = "cache.max.bytes.buffering";
-    for (const struct setting *s = known; s->name; s++) {
-        if (strcasecmp(s->name, plain) != 0)
-            continue;
-        if (value && !check_value(s, &checked, e))
+    if (setting) {
+        if (value && !check_value(setting, &checked, e))
             return false;
-        put(heap, settings, s->name, checked);
+        put(heap, settings, setting->name, checked);
         return true;
     }
-    for (int i = 0; without_effect[i][0]; i++) {
-        const char *only = without_effect[i][1];
-
-        if (fnmatch(without_effect[i][0], plain, FNM_CASEFOLD) == 0)
-            return !value || !only || strcasecmp(value, only) == 0 ||
-                   sql_fail(e, "'%.200s' is always '%s' in weir", name, only);
-    }
-    return sql_fail(
-        e, "the property '%.200s' isn't supported; SHOW PROPERTIES lists those that have an effect", name);
+    if (only_value)
+        return !value || strcasecmp(value, only_value) == 0 ||
+               sql_fail(e, "'%.200s' is always '%s' in weir", name, only_value);
+    return sql_property_use(name) == SQL_PROPERTY_IGNORED ||
+           sql_fail(e,
+                    "the property '%.200s' isn't supported; SHOW PROPERTIES lists those that have an effect",
+                    name);
 }
 
 bool sql_variables_put(struct heap *heap, struct properties *variables, const char *name, const char *value,

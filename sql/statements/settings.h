@@ -10,6 +10,18 @@
 
 #define SQL_OFFSET_RESET "auto.offset.reset"
 
+/* What weir does with one of ksqlDB's properties. */
+enum sql_property_use {
+    /* The property matters for results or for security. sql_settings_put() stores it if it has an effect in
+     * weir, and refuses it if weir can't do what it asks for. */
+    SQL_PROPERTY_CHECKED,
+    SQL_PROPERTY_IGNORED, /* The property only tunes ksqlDB, so it may have any value. */
+    /* The property says where a server connects, and as whom. In weir, flags say that. SET refuses it. */
+    SQL_PROPERTY_OF_SERVER,
+    SQL_PROPERTY_UNKNOWN, /* SET refuses the property, as in ksqlDB, because its name may be misspelled. */
+};
+enum sql_property_use sql_property_use(const char *name);
+
 /* sql_settings_put() stores a setting of SET in the list `settings`, and sql_variables_put() stores a
  * variable of DEFINE in `variables`. A NULL `value` removes the name from the list. */
 bool sql_settings_put(struct heap *heap, struct properties *settings, const char *name, const char *value,

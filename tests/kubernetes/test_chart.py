@@ -144,6 +144,12 @@ def test_wrong_values_are_refused_with_the_reason(values, reason):
     assert reason in helm("template", CHART, code=1, **values).stderr
 
 
+@pytest.mark.parametrize("security", [ON, OFF])
+def test_sql_servers_get_their_defaults(security):
+    pod = pods(render(security=security, sql={**ON, "properties": {"auto.offset.reset": "earliest"}}))["Deployment/weir-sql"]
+    assert containers(pod)[0]["args"][-2:] == ["--set", "auto.offset.reset=earliest"]
+
+
 def test_more_brokers_topics_users_and_sql_servers_restart_no_broker():
     assert pods(render(external=ON))["StatefulSet/weir"] == pods(render(external=ON, replicas=5, sql=ON, **DECLARED))["StatefulSet/weir"]
 

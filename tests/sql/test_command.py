@@ -103,6 +103,8 @@ def test_a_prompt_runs_the_queries_while_there_is_no_server(shop):
     assert "`weir sql server --service-id alone`" in shop.weir("sql", *service, "CREATE STREAM copied AS SELECT id FROM shop-orders").stderr
     prompt = Prompt(shop, "--json", *service)
     assert '{"id":20}' in prompt.type("SELECT id FROM copied EMIT CHANGES LIMIT 2;\n")
+    until("the prompt is named like a server, as ksqlDB's CLI requires",
+          lambda: query(shop, "SHOW QUERIES", *service)[0]["server"] == f"prompt:{prompt.process.pid}")
     prompt.leave()
 
 

@@ -55,7 +55,7 @@ def test_a_change_has_a_status_and_a_sequence_number(api, topic):
     [created] = declare(api, topic)
     assert (created["@type"], created["commandId"]) == ("currentStatus", f"stream/`{topic.upper()}`/create")
     assert api.call(f"/status/stream/{topic.upper()}/create").json == created["commandStatus"]
-    assert api.call("/status").json[created["commandId"]] == "SUCCESS"
+    assert api.call("/status").json["commandStatuses"][created["commandId"]] == "SUCCESS"
     assert api.call("/status/stream/OTHER/create").code == 40400
     api.ksql("DESCRIBE ${name};", sessionVariables={"name": topic}, commandSequenceNumber=created["commandSequenceNumber"])
     assert api.call("/ksql", {"ksql": "SHOW STREAMS;", "commandSequenceNumber": 10**6}).code == 50301
@@ -63,7 +63,7 @@ def test_a_change_has_a_status_and_a_sequence_number(api, topic):
 
 def test_each_kind_of_statement_has_its_entity(api):
     entities = {e["@type"]: e for e in api.ksql("""
-        CREATE TYPE money AS ARRAY<STRUCT<amount DECIMAL(5, 2)>>; CREATE TYPE IF NOT EXISTS money AS INT; DEFINE x = 'y';
+        CREATE TYPE money AS ARRAY<STRUCT<amount DECIMAL(5, 2)>>; CREATE STREAM IF NOT EXISTS orders (n INT); DEFINE x = 'y';
         LIST STREAMS; SHOW TABLES; SHOW TOPICS; SHOW TYPES; SHOW FUNCTIONS; SHOW PROPERTIES; SHOW VARIABLES; SHOW QUERIES EXTENDED;
         SHOW STREAMS EXTENDED; DESCRIBE orders; DESCRIBE FUNCTION abs; EXPLAIN SELECT total FROM orders EMIT CHANGES;""")}
     assert list(entities) == """currentStatus warning_entity streams tables kafka_topics type_list function_names properties variables

@@ -101,6 +101,8 @@ const struct flag flags_sql_server[] = {
     {"port", 0, FLAG_NUMBER, "PORT", "8088", NULL, "the port to listen on; 0: any free one"},
     {"service-id", 0, FLAG_TEXT, "ID", "default_", NULL, "servers with the same id share a catalog, and its queries"},
     {"file", 'f', FLAG_TEXT, "FILE", NULL, NULL, "run only the queries of this file, and take no statements"},
+    {"config", 0, FLAG_TEXT, "FILE", NULL, NULL, "the server's defaults for the properties of SET, as in ksqlDB's ksql-server.properties"},
+    {"set", 0, FLAG_LIST, "NAME=VALUE", NULL, NULL, "a default for a property of SET, which overrides --config; may be repeated"},
     {"state-dir", 0, FLAG_TEXT, "DIR", NULL, NULL, "where it caches state and tables; by default ~/.local/state/weir/sql"},
     FLAG_STATE_MEMORY,
     {"max-request-seconds", 0, FLAG_NUMBER, "SECONDS", "600", NULL, "end a request after this time, unless it is a push query or PRINT; 0: never"},

@@ -372,10 +372,11 @@ void sql_server_run(struct tool *t, const struct sql_server_options *options)
     struct sql_shared *shared = &s.routes.shared;
     struct sql_error e;
 
-    *shared = (struct sql_shared){.heap = options->heap,
-                                  .cluster = options->cluster,
-                                  .request_seconds = flag_number(&t->flags, "max-request-seconds"),
-                                  .engine = {.service_id = options->service_id, .is_server = true}};
+    *shared = (struct sql_shared){
+        .heap = options->heap,
+        .cluster = options->cluster,
+        .request_seconds = flag_number(&t->flags, "max-request-seconds"),
+        .engine = {.service_id = options->service_id, .is_server = true, .defaults = options->defaults}};
     if (read_listener_flags(&s) && session_begin(t) && check_exposure(&s)) {
         shared->rights =
             sql_rights_new(shared->heap, list_server_principals(t),

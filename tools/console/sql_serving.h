@@ -13,6 +13,7 @@ struct sql_server_options {
     struct heap *heap;
     struct sql_cluster *cluster;
     const char *service_id, *state_dir;
+    struct properties defaults; /* for sql_options.defaults */
     /* Persistent queries from a file. With these, the server accepts no statements. If NULL, the server runs
      * the catalog's queries. */
     const struct sql_definition *const *definitions;

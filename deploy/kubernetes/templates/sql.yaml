@@ -19,11 +19,15 @@ spec:
       containers:
         - name: sql
           command: [weir]
+          {{- $defaults := "" }}
+          {{- range $name, $value := .Values.sql.properties }}
+          {{- $defaults = print $defaults ", --set, " (print $name "=" $value | toJson) }}
+          {{- end }}
           {{- if .Values.security.enabled }}
           # A page that isn't read-only writes the catalog too.
-          args: [sql, server, --host, 0.0.0.0, --tls-config, /etc/weir/sql-tls.properties, --server-principal, "User:weir-ui"]
+          args: [sql, server, --host, 0.0.0.0, --tls-config, /etc/weir/sql-tls.properties, --server-principal, "User:weir-ui"{{ $defaults }}]
           {{- else }}
-          args: [sql, server, --host, 0.0.0.0, --allow-anonymous]
+          args: [sql, server, --host, 0.0.0.0, --allow-anonymous{{ $defaults }}]
           {{- end }}
           ports: [{name: sql, containerPort: 8088}]
           readinessProbe:

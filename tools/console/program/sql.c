@@ -91,7 +91,7 @@ static void run_prompt(struct command *command)
 {
     struct console *c = command->shell.console;
     const struct sql_service_options options = {.service_id = command->options.service_id,
-                                                .name = arena_printf(&c->arena, "prompt-%d", getpid()),
+                                                .name = arena_printf(&c->arena, "prompt:%d", getpid()),
                                                 .state_dir = command->options.state_dir,
                                                 .is_prompt = true};
     struct sql_service *service = NULL;

@@ -4,6 +4,7 @@
 #include "base/text/text.h"
 #include "net/client/client_security.h"
 #include "sql/common/state_dir.h"
+#include "sql/statements/settings.h"
 #include "tools/console/program/sql_cluster.h"
 #include "tools/console/program/tool.h"
 #include "tools/console/sql_serving.h"
@@ -34,6 +35,7 @@ static int serve_file(struct console *c, struct sql_server_options options, cons
     const struct sql_options headless = {.service_id = options.service_id,
                                          .is_headless = true,
                                          .is_server = true,
+                                         .defaults = options.defaults,
                                          .read_script = sql_read_script};
     struct sql_shell shell = {.console = c, .engine = sql_engine_new(c->heap, options.cluster, &headless)};
     int code = sql_choose_format(c, &shell.format) ? sql_shell_run_file(&shell, path) : c->exit;
@@ -55,14 +57,43 @@ static int serve_file(struct console *c, struct sql_server_options options, cons
     return serve(c, &options);
 }
 
-int console_sql_server(struct console *c)
+/* Reads --config and --set. The file may come from a ksqlDB server, and so have the addresses and logins of
+ * that server, and the settings of its plug-ins. Such lines are skipped with a warning. */
+static bool read_defaults(struct console *c, struct sql_server_options *options)
+{
+    struct properties given = {0};
+    const char *skipped = NULL;
+    struct sql_error e;
+
+    if (!console_read_properties(c, "config", "set", NULL, &given))
+        return false;
+    each (property, given) {
+        const char *value = arena_str(&c->arena, slice_trim(SLICE(property->value)));
+        const enum sql_property_use use = sql_property_use(property->name);
+        const bool is_in_file = property->line > 0;
+
+        if (strcmp(property->name, "ksql.service.id") == 0) {
+            if (!flag_given(&c->flags, "service-id"))
+                options->service_id = value;
+        } else if (is_in_file && (use == SQL_PROPERTY_OF_SERVER || use == SQL_PROPERTY_UNKNOWN)) {
+            skipped = skipped ? arena_printf(&c->arena, "%s, %s", skipped, property->name) : property->name;
+        } else if (!sql_settings_put(c->heap, &options->defaults, property->name, value, &e)) {
+            console_usage(c, "%s: %s", is_in_file ? flag_text(&c->flags, "config") : "--set", e.message);
+            return false;
+        }
+    }
+    if (skipped)
+        log_line(NULL,
+                 arena_printf(&c->arena,
+                              "these properties of --config have no effect: %s. Give addresses, TLS and "
+                              "logins with the server's flags and --command-config",
+                              skipped));
+    return true;
+}
+
+static int connect_and_serve(struct console *c, struct sql_server_options options)
 {
     const char *path = flag_text(&c->flags, "file");
-    struct sql_server_options options = {.heap = c->heap,
-                                         .service_id = flag_text(&c->flags, "service-id"),
-                                         .state_dir = flag_text(&c->flags, "state-dir")
-                                                          ?: sql_state_path(&c->arena, "sql"),
-                                         .log = log_line};
     struct sql_error e;
 
     if (!sql_check_service_id(options.service_id, &e) ||
@@ -78,6 +109,19 @@ int console_sql_server(struct console *c)
     const int code = path ? serve_file(c, options, path) : serve(c, &options);
 
     sql_cluster_close(options.cluster);
+    return code;
+}
+
+int console_sql_server(struct console *c)
+{
+    struct sql_server_options options = {.heap = c->heap,
+                                         .service_id = flag_text(&c->flags, "service-id"),
+                                         .state_dir = flag_text(&c->flags, "state-dir")
+                                                          ?: sql_state_path(&c->arena, "sql"),
+                                         .log = log_line};
+    const int code = read_defaults(c, &options) ? connect_and_serve(c, options) : c->exit;
+
+    sql_list_clear(c->heap, &options.defaults);
     return code;
 }
 

@@ -141,6 +141,8 @@ static bool (*const handlers[SQL_STATEMENT_KINDS])(struct sql_run *r) = {
     [SQL_STATEMENT_SET] = run_assignment,
     [SQL_STATEMENT_DEFINE] = run_assignment,
     [SQL_STATEMENT_RUN_SCRIPT] = refuse_script,
+    [SQL_STATEMENT_ASSERT_TOPIC] = sql_run_assert,
+    [SQL_STATEMENT_ASSERT_SCHEMA] = sql_run_assert,
 };
 
 /* Returns the session's settings, and for each property that the session hasn't set, the server's default. */

@@ -122,7 +122,7 @@ static bool run_statement(struct sql_client *client, struct arena *a, struct sli
     struct slice rest = plain;
     const bool is_query = s ? s->kind == SQL_STATEMENT_QUERY || s->kind == SQL_STATEMENT_PRINT
                             : sql_token_is(first, "SELECT WITH ( PRINT");
-    const bool only_reads = is_query || sql_token_is(first, "SHOW LIST DESCRIBE EXPLAIN");
+    const bool only_reads = is_query || sql_token_is(first, "SHOW LIST DESCRIBE EXPLAIN ASSERT");
 
     sql_take_statement(&rest);
     if (sql_take_statement(&rest).p) /* a variable has added a statement, and sql_parse() has set the error */

@@ -356,7 +356,7 @@ static void show_entity(struct sql_response *r, const struct doc *entity)
         show_listing(r, listing, entity);
     else if (slice_is(type, "currentStatus"))
         give_message(r, doc_get(entity, "commandStatus"));
-    else if (slice_is(type, "warning_entity"))
+    else if (slice_is(type, "warning_entity") || slice_starts_with(type, "assert_"))
         give_message(r, entity);
     else if (slice_is(type, "sourceDescription"))
         show_source(r, doc_get(entity, "sourceDescription"));

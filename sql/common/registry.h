@@ -22,6 +22,10 @@ bool sql_registry_by_guid(struct sql_cluster *c, struct uuid guid, struct sql_sc
                           struct sql_error *e);
 bool sql_registry_latest(struct sql_cluster *c, const char *subject, struct sql_schema *out,
                          struct sql_error *e);
+/* Finds out, without the cache, whether the registry has the subject, the schema with this id, or that schema
+ * in that subject. `subject` may be NULL, or else `id` may be 0. */
+bool sql_registry_has(struct sql_cluster *c, const char *subject, int32_t id, bool *exists,
+                      struct sql_error *e);
 bool sql_registry_add(struct sql_cluster *c, const char *subject, enum schema_type type, struct slice text,
                       struct sql_schema *out, struct sql_error *e);
 /* Registers the existing schema with this id, together with its references, as a version of `subject` too. */

@@ -327,6 +327,23 @@ static void list_functions(const struct sql_entity *x)
     json_close(x->json, ']');
 }
 
+/* ---- assertions ---- */
+
+void sql_entity_write_assertion(const struct sql_entity *x)
+{
+    const struct sql_statement *s = x->statement;
+    const bool is_of_topic = s->kind == SQL_STATEMENT_ASSERT_TOPIC;
+
+    json_str(x->json, "@type", is_of_topic ? "assert_topic" : "assert_schema");
+    json_str(x->json, is_of_topic ? "topicName" : "subject", s->name.written ?: s->name.text);
+    if (s->schema_id)
+        json_int(x->json, "id", s->schema_id);
+    else if (!is_of_topic)
+        json_str(x->json, "id", NULL); /* ksqlDB's Java client requires the member. */
+    json_bool(x->json, "exists", !s->is_negated);
+    json_str(x->json, "message", x->outcome->message);
+}
+
 /* ---- other lists ---- */
 
 static void list_topics(const struct sql_entity *x)

@@ -16,5 +16,6 @@ struct sql_entity {
  * object that the caller has opened in x->json. The first member is "@type". */
 void sql_entity_write_list(const struct sql_entity *x);
 void sql_entity_write_source(const struct sql_entity *x);
+void sql_entity_write_assertion(const struct sql_entity *x);
 void sql_entity_write_function(const struct sql_entity *x);
 void sql_entity_write_explanation(const struct sql_entity *x);

@@ -27,6 +27,8 @@ static const struct kind {
     [SQL_STATEMENT_DESCRIBE] = {.write = sql_entity_write_source},
     [SQL_STATEMENT_DESCRIBE_FUNCTION] = {.write = sql_entity_write_function},
     [SQL_STATEMENT_EXPLAIN] = {.write = sql_entity_write_explanation},
+    [SQL_STATEMENT_ASSERT_TOPIC] = {.write = sql_entity_write_assertion},
+    [SQL_STATEMENT_ASSERT_SCHEMA] = {.write = sql_entity_write_assertion},
 };
 
 /* The state of one request, which may have several statements. */
@@ -36,7 +38,7 @@ struct script {
     struct json entities;
     struct arena arena; /* of one statement */
     VECTOR(const char *) warnings;
-    bool has_query;
+    enum sql_rest_code code; /* of the failed statement; 0 if its sql_error decides */
 };
 
 static void add_warning(struct sql_output *o, const char *text)
@@ -137,12 +139,16 @@ static bool run_statement(struct script *s, struct slice text, struct sql_error 
     x.statement = sql_engine_parse(job->engine, x.arena, text, e);
     if (!x.statement)
         return false;
-    s->has_query = x.statement->kind == SQL_STATEMENT_QUERY || x.statement->kind == SQL_STATEMENT_PRINT;
-    if (s->has_query)
+    if (x.statement->kind == SQL_STATEMENT_QUERY || x.statement->kind == SQL_STATEMENT_PRINT) {
+        s->code = SQL_REST_WRONG_ENDPOINT;
         return sql_fail(e, "send SELECT and PRINT to /query or /query-stream");
+    }
     if (!sql_job_allow_statement(job, x.statement, e) ||
-        !sql_engine_execute(job->engine, x.arena, x.statement, &s->output, &outcome, e))
+        !sql_engine_execute(job->engine, x.arena, x.statement, &s->output, &outcome, e)) {
+        if (outcome.is_assertion_false)
+            s->code = SQL_REST_ASSERTION_FAILED;
         return false;
+    }
     if (names_queries(&outcome) &&
         !sql_status_read(job->cluster, x.arena, job->shared->engine.service_id, &x.reports, e))
         return false;
@@ -168,8 +174,8 @@ void sql_rest_ksql(struct sql_job *job)
     if (text.p) {
         struct sql_rest_error error = sql_rest_describe_error(job, &e, text);
 
-        if (s.has_query)
-            error.code = SQL_REST_WRONG_ENDPOINT;
+        if (s.code)
+            error.code = s.code;
         error.entities = bytes_slice(&entities);
         sql_rest_fail(job, error);
     } else {

@@ -28,7 +28,7 @@ struct sql_options {
     /* sql_engine_run() calls this callback after it has created, resumed or listed a query that needs a
      * server to run it. May be NULL. */
     void (*on_query)(void *user, struct sql_output *output);
-    /* Is called before a one-time query reads its topics, and may block. Returning false fails the query. May
+    /* Is called before a one-time query reads its topics, and before ASSERT waits. It may block. Returning false fails the query. May
      * be NULL. */
     bool (*before_scan)(void *user, struct sql_error *e);
     void *user;
@@ -71,10 +71,11 @@ struct sql_source_info {
 /* The result of a statement, apart from a query's rows. The lists contain only what the caller is allowed to
  * describe. The outcome points into the statement's arena, and into the catalog in memory. */
 struct sql_outcome {
-    const char *message;  /* describes a change, such as "Stream created" */
-    bool is_warning;      /* the statement changed nothing, because of its IF [NOT] EXISTS */
-    const char *query_id; /* the id of the persistent query that was created or replaced */
-    int64_t version;      /* the catalog's version after the statement */
+    const char *message;     /* describes a change, such as "Stream created" */
+    bool is_warning;         /* the statement changed nothing, because of its IF [NOT] EXISTS */
+    bool is_assertion_false; /* an ASSERT has failed because its condition doesn't hold */
+    const char *query_id;    /* the id of the persistent query that was created or replaced */
+    int64_t version;         /* the catalog's version after the statement */
 
     VECTOR(struct sql_source_info) sources; /* set by SHOW STREAMS, SHOW TABLES and DESCRIBE */
     struct sql_stored_queries queries;      /* set by SHOW QUERIES, and by EXPLAIN of a query's id */

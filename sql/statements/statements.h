@@ -47,8 +47,9 @@ bool sql_run_insert_values(struct sql_run *r);
 bool sql_copy_to_topic(struct sql_run *r);
 bool sql_check_insertable(struct sql_run *r, const struct sql_source *target);
 
-/* ---- inspect.c, print.c, present.c ---- */
+/* ---- assert.c, inspect.c, print.c, present.c ---- */
 
+bool sql_run_assert(struct sql_run *r);
 bool sql_run_show(struct sql_run *r);
 bool sql_run_describe(struct sql_run *r);
 bool sql_run_describe_function(struct sql_run *r);

@@ -67,7 +67,7 @@ bool grammar_is_reserved(int token)
     END ESCAPE EXPLAIN EXTENDED FINAL FIRST FOLLOWING FULL FUNCTION FUNCTIONS GRACE HEADER HEADERS HOPPING IF INNER INSERT INTERVAL KEY
     LAST LEFT LIMIT LIST MAP NULLS OFFSET OUTER OVER PARTITION PAUSE PERIOD PRECEDING PRIMARY PRINT PROPERTIES QUERIES RANGE REPLACE RESUME
     RETENTION RIGHT ROW ROWS RUN SAMPLE SCRIPT SESSION SET SHOW SIZE SOURCE STREAM STREAMS STRUCT TABLE TABLES TERMINATE TOPIC TOPICS
-    TUMBLING TYPE TYPES UNBOUNDED UNDEFINE UNSET VALUES VARIABLES WINDOW WITHIN.
+    TUMBLING TYPE TYPES UNBOUNDED UNDEFINE UNSET VALUES VARIABLES WINDOW WITHIN ASSERT ID SCHEMA SUBJECT TIMEOUT.
 
 %left UNION EXCEPT.
 %left INTERSECT.
@@ -156,11 +156,26 @@ statement ::= UNSET subject. { S->kind = SQL_STATEMENT_SET; }
 statement ::= DEFINE subject EQ setting. { S->kind = SQL_STATEMENT_DEFINE; }
 statement ::= UNDEFINE subject. { S->kind = SQL_STATEMENT_DEFINE; }
 statement ::= RUN SCRIPT setting. { S->kind = SQL_STATEMENT_RUN_SCRIPT; }
+statement ::= assert TOPIC subject maybe_properties timeout. { S->kind = SQL_STATEMENT_ASSERT_TOPIC; }
+statement ::= assert SCHEMA asserted_schema timeout. { S->kind = SQL_STATEMENT_ASSERT_SCHEMA; }
 
 subject ::= name_or_string(N). { S->name = N; }
 subject_or_all ::= subject.
 subject_or_all ::= ALL.
 setting ::= STRING(V). { S->value = VALUE(V); }
+
+assert ::= ASSERT.
+assert ::= ASSERT NOT EXISTS. { S->is_negated = true; }
+asserted_schema ::= SUBJECT subject.
+asserted_schema ::= SUBJECT subject schema_id.
+asserted_schema ::= schema_id.
+schema_id ::= ID(T) count(N). {
+    S->schema_id = (int32_t)N;
+    if (N < 1 || N > INT32_MAX)
+        PARSER_FAIL(p, T.text, "a schema's id is a positive INTEGER");
+}
+timeout ::= . { S->timeout_ms = SQL_UNSET; }
+timeout ::= TIMEOUT duration(D). { S->timeout_ms = D; }
 
 create ::= CREATE or_replace maybe_source stream_or_table if_not_exists subject.
 or_replace ::= .

@@ -26,12 +26,16 @@ static const struct {
 };
 
 /* Returns the grammar's token for a word. A keyword is only a name after . or ->, and so are ARRAY, MAP and
- * STRUCT unless their bracket follows. */
+ * STRUCT unless their bracket follows. The words of ASSERT are common names, and so are keywords only in that
+ * statement. */
 static int word_token(const struct parser *p)
 {
     if (sql_token_is(p->previous, ". ->") ||
         (sql_token_is(p->token, "ARRAY") && !sql_token_is(sql_token_peek(p->rest), "[ <")) ||
         (sql_token_is(p->token, "MAP STRUCT") && !sql_token_is(sql_token_peek(p->rest), "( < <>")))
+        return TOKEN_NAME;
+    if (sql_token_is(p->token, "ASSERT ID SCHEMA SUBJECT TIMEOUT") &&
+        !sql_token_is(sql_token_peek(p->statement->text), "ASSERT"))
         return TOKEN_NAME;
     return grammar_keyword(p->token.text);
 }
@@ -75,7 +79,6 @@ static const struct {
     const char *tokens, *message;
 } advice[] = {
     {"CONNECTOR CONNECTORS SINK", "connectors aren't supported; use the REST API of a Kafka Connect worker"},
-    {"ASSERT", "ASSERT isn't supported; use SHOW TOPICS or `weir schemas show`"},
     {"SYSTEM", "ALTER SYSTEM isn't supported; use SET"},
     {"->>", "there is no ->>; write struct->field, map['key'] or EXTRACTJSONFIELD(text, '$.field')"},
     {"${", "this variable has no value; give it one with DEFINE name = 'value'"},

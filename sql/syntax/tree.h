@@ -236,6 +236,8 @@ enum sql_statement_kind {
     SQL_STATEMENT_SET,               /* name, value; UNSET has no value */
     SQL_STATEMENT_DEFINE,            /* name, value; UNDEFINE has no value */
     SQL_STATEMENT_RUN_SCRIPT,        /* value */
+    SQL_STATEMENT_ASSERT_TOPIC,      /* name, is_negated, properties, timeout_ms */
+    SQL_STATEMENT_ASSERT_SCHEMA, /* name, which is the subject and may be unset; schema_id, is_negated, timeout_ms */
     SQL_STATEMENT_KINDS
 };
 
@@ -259,6 +261,7 @@ struct sql_statement {
     bool is_table, replaces, is_source, deletes_topic, is_extended, from_beginning;
     bool is_conditional; /* the statement has IF [NOT] EXISTS */
     bool names_topic;    /* the statement is INSERT INTO RECORDS('topic') */
+    bool is_negated;     /* the statement is ASSERT NOT EXISTS */
     struct sql_definitions columns;
     struct sql_properties properties;
     const struct sql_select *query;
@@ -268,6 +271,8 @@ struct sql_statement {
     enum sql_list list;
     const struct sql_statement *explained;
     int64_t interval, limit; /* PRINT's INTERVAL and LIMIT; SQL_UNSET if not given */
+    int64_t timeout_ms;      /* SQL_UNSET if not given */
+    int32_t schema_id;       /* 0 if not given */
     const char *value;
 };
 

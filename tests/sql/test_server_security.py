@@ -98,6 +98,7 @@ def test_the_server_lends_nobody_its_own_rights(s, table):
         assert s.bob.call("/query", {"ksql": sql}).code == 40301, sql
     s.bob.ksql("CREATE STREAM bob (n INT) WITH (kafka_topic='bob', partitions=1, value_format='JSON');")
     for sql in (f"INSERT INTO {table} VALUES (2, 2)", f"DROP TABLE {table}", f"DESCRIBE {table}", f"EXPLAIN SELECT * FROM {table}",
+                f"ASSERT TOPIC {table}", f"ASSERT NOT EXISTS SCHEMA SUBJECT '{table}-value'",
                 f"ALTER TABLE {table} ADD COLUMN x INT", f"CREATE STREAM x WITH (kafka_topic='{table}', value_format='JSON')",
                 f"CREATE TABLE x WITH (kafka_topic='bob_x') AS SELECT * FROM {table}", "CREATE STREAM x AS SELECT * FROM bob",
                 f"CREATE STREAM x WITH (kafka_topic='{table}') AS SELECT * FROM bob", f"INSERT INTO bob SELECT hidden AS n FROM {table}"):

@@ -53,6 +53,17 @@ bool sql_registry_latest(struct sql_cluster *handle, const char *subject, struct
     return memory_call_succeeds(handle, __func__, e);
 }
 
+bool sql_registry_has(struct sql_cluster *handle, const char *subject, int32_t id, bool *exists,
+                      struct sql_error *e)
+{
+    MEMORY_LOCK(c, handle);
+
+    *exists = false;
+    each (version, get_registry(c)->versions)
+        *exists |= (!subject || strcmp(version->subject, subject) == 0) && (!id || version->id == id);
+    return memory_call_succeeds(handle, __func__, e);
+}
+
 bool sql_registry_add_id(struct sql_cluster *handle, const char *subject, int32_t id, struct sql_error *e)
 {
     MEMORY_LOCK(c, handle);

@@ -42,6 +42,8 @@ static const struct sql_catalog_image *image_of(struct sql_world *w)
     return sql_catalog_image(sql_engine_catalog(w->engine));
 }
 
+#define AVRO "CREATE STREAM a (n INT) WITH (kafka_topic='empty', value_format='AVRO');"
+
 /* ---- rules ---- */
 
 static const struct {
@@ -69,6 +71,14 @@ static const struct {
      ""},
     {"SET 'auto.offset.reset' = 'latest'; UNSET 'auto.offset.reset'; SELECT n FROM orders EMIT CHANGES",
      "1; 2"},
+    {"SET 'ksql.streams.producer.enable.idempotence' = 'true'; SET 'topic.min.insync.replicas' = '2';"
+     "SET 'ksql.udfs.enabled' = 'false'; SET 'restore.consumer.client.id' = 'x'; SELECT 1",
+     "1"},
+    {"ASSERT TOPIC orders WITH (partitions=2, replicas=1); ASSERT NOT EXISTS TOPIC 'ORDERS'; SELECT 1", "1"},
+    {AVRO "ASSERT SCHEMA SUBJECT 'empty-value' ID 1; ASSERT SCHEMA ID 1; ASSERT NOT EXISTS SCHEMA SUBJECT "
+          "id; SELECT 1",
+     "1"},
+    {"SELECT 1 assert, 2 id, 3 schema, 4 subject, n timeout FROM orders id WHERE id.n = 2", "1|2|3|4|2"},
     {"SELECT n FROM LATEST('orders')", "2"},
     {"PRINT orders FROM BEGINNING INTERVAL 2", "1000|0|0|a|{\"n\":1}"},
     {"PRINT 'orders'", ""},
@@ -103,6 +113,19 @@ static const struct {
     {"", "SET 'sasl.jaas.config' = 'secret'", "isn't supported"},
     {"", "SET 'ksql.fail.on.deserialization.error' = 'true'", "always 'false'"},
     {"", "SET 'auto.offset.reset' = 'now'", "earliest, latest"},
+    {"", "SET 'auto.ofset.reset' = 'latest'", "isn't supported"},
+    {"", "SET 'ksql.streams.default.timestamp.extractor' = 'x'", "isn't supported"},
+    {"", "SET 'producer.partitioner.class' = 'x'", "isn't supported"},
+    {"", "SET 'main.consumer.sasl.mechanism' = 'PLAIN'", "isn't supported"},
+    {"", "SET 'main.consumer.isolation.level' = 'read_uncommitted'", "always 'read_committed'"},
+    {"", "ASSERT TOPIC other TIMEOUT 300 MILLISECONDS", "the topic other does not exist"},
+    {"", "ASSERT NOT EXISTS TOPIC orders TIMEOUT 0 SECONDS", "the topic orders exists"},
+    {"", "ASSERT TOPIC orders WITH (partitions=3) TIMEOUT 0 SECONDS", "has PARTITIONS=2"},
+    {"", "ASSERT TOPIC orders WITH (replicas=3) TIMEOUT 0 SECONDS", "has REPLICAS=1"},
+    {"", "ASSERT TOPIC orders WITH (retention_ms=3)", "only PARTITIONS and REPLICAS"},
+    {"", "ASSERT SCHEMA ID 0", "positive"},
+    {AVRO, "ASSERT SCHEMA SUBJECT 'empty-value' ID 2 TIMEOUT 0 SECONDS",
+     "the schema 2 of the subject empty-value does not exist"},
     {"", "RUN SCRIPT '/etc/passwd'", "reads files"},
     {"", "TERMINATE q", "no query Q"},
     {"", "INSERT INTO empty (rowkey) VALUES ('a')", "either ROWVAL"},
@@ -188,6 +211,22 @@ TEST(sql_statements, topic_of_a_table_is_compacted_and_is_read_as_a_table)
 
 static void keep_waiting(struct sql_cluster *c)
 {
+}
+
+static void create_topic_after_a_minute(struct sql_cluster *c)
+{
+    if (sql_cluster_wall_ms(c) > MEMORY_START_MS + 60000 && !memory_find_topic(c, "late"))
+        memory_create_topic(c, "late", 1);
+}
+
+TEST(sql_statements, assertion_waits_until_its_timeout)
+{
+    WORLD(w);
+
+    w->cluster->on_idle = create_topic_after_a_minute;
+    check_has(sql_world_run(w, "ASSERT TOPIC late TIMEOUT 30 SECONDS"), "does not exist");
+    RUN(w, "ASSERT TOPIC late TIMEOUT 1 HOUR");
+    CHECK(sql_cluster_wall_ms(w->cluster) < MEMORY_START_MS + 62000);
 }
 
 TEST(sql_statements, state_has_the_replicas_of_results_that_a_broker_lists_late)

@@ -7,6 +7,7 @@
  *         2. of all handles with one payer, only one waits for the client at a time. So one user's backlog
  *            doesn't delay another user */
 #include "base/containers/map.h"
+#include "base/text/text.h"
 #include "sql/common/registry.h"
 #include "tools/console/program/sql_cluster.h"
 #include "tools/schemas/versions.h"
@@ -224,6 +225,26 @@ bool sql_registry_latest(struct sql_cluster *c, const char *subject, struct sql_
         map_each (struct cached_schema, cached, &c->schemas->by_id)
             cached->retry_ms = 0;
     return end_turn(&t, ok, arena_printf(t.arena, "can't fetch the schema of %s", subject), e);
+}
+
+bool sql_registry_has(struct sql_cluster *c, const char *subject, int32_t id, bool *exists,
+                      struct sql_error *e)
+{
+    const struct doc *list = NULL;
+    struct turn t;
+
+    if (!begin_turn(c, &t, e))
+        return false;
+    const char *path = id ? arena_printf(t.arena, "/schemas/ids/%d/subjects", id)
+                          : registry_path(t.arena, "/subjects/", subject, "/versions");
+    const bool ok =
+        WITH_FAILOVER(t.client, list = registry_send(t.client, t.arena, "GET", path, NULL, DOC_ARRAY)) ||
+        t.client->status == 404;
+
+    *exists = list && !(subject && id);
+    for (int i = 0; subject && id && i < doc_length(list); i++)
+        *exists |= slice_is(doc_string(doc_at(list, i)), subject);
+    return end_turn(&t, ok, "can't ask the registry for the schema", e);
 }
 
 /* Registers a schema in the subject. `v` has the schema's text, or else the id of an existing schema.

@@ -2,6 +2,7 @@
  * commands that need that program, and starts `weir` again when a server has to restart. */
 #include "base/check.h"
 #include "base/system/io_uv.h"
+#include "base/system/io_uv_pipes.h"
 #include "base/system/system.h"
 #include "net/jaas.h"
 #include "tools/cli/commands.h"
@@ -127,6 +128,7 @@ int main(int argc, char **argv)
                                             .terminal_columns = terminal_columns,
                                             .read_line = read_line,
                                             .exec = program_exec,
+                                            .hand_down_pipes = pipe_hand_down_copies,
                                             .socket_ticket = io_uv_socket_ticket,
                                             .interruptible = unblock_signals};
 
@@ -145,6 +147,7 @@ int main(int argc, char **argv)
     tool_end(&t);
     io_uv_drop(io);
     if (t.restart) { /* signals stay blocked, so a pending one reaches the new program */
+        pipe_hand_down_copies();
         execv(system_own_program(), argv);
         return EXIT_FAILED;
     }

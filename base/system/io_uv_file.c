@@ -1,5 +1,6 @@
 /* Files, directories and the lookup of host names. Most of these calls may block, so NET loops don't make
  * them. */
+#include "base/system/io_uv_pipes.h"
 #include "base/system/io_uv_system.h"
 #include <dirent.h>
 #include <errno.h>
@@ -86,6 +87,11 @@ enum err file_open(struct io *io, const char *path, int how, struct file **out)
         flags |= O_EXCL;
     assert_may_block();
 
+    const enum err pipe_err = how ? E_OK : pipe_replace_by_copy(&path);
+
+    if (pipe_err)
+        return pipe_err;
+
     const int fd = open(path, flags | O_CLOEXEC, how & FILE_PRIVATE ? 0600 : FILE_MODE);
 
     if (fd < 0)
@@ -156,6 +162,8 @@ enum err file_size(const struct file *f, int64_t *size)
     struct stat st;
     enum err err = err_of_syscall(fstat(f->fd, &st));
 
+    if (!err && S_ISFIFO(st.st_mode)) /* A loop has opened a pipe, which must not pass for an empty file. */
+        err = E_UNSUITABLE;
     *size = err ? 0 : st.st_size;
     return err;
 }

@@ -28,6 +28,7 @@ struct tool_world {
     int (*terminal_columns)(void *arg); /* the terminal's width; 0 if stdout isn't a terminal */
     /* Reads a line from the user. Returns false if stdin isn't a terminal. */
     bool (*read_line)(void *arg, char *to, size_t size);
+    void (*hand_down_pipes)(void); /* see pipe_hand_down_copies() */
     /* Replaces this process by another program from the same directory. Returns only if that fails. */
     void (*exec)(void *arg, const char *program, char **argv);
     /* Is called before long work on the main thread. From then on, Ctrl-C ends the process at once. */

@@ -13,15 +13,16 @@
 #include <unistd.h>
 
 /* Reads the node's settings file below the root directory of its process, because the node may run in a
- * container. A file that can't be read is ignored. */
+ * container. A file that can't be read is ignored, and so is a pipe, which the node has emptied. */
 static void file_settings_read(struct tool *t, struct local_node *p, const char *file)
 {
     const char *path = system_path_in_process(&t->arena, p->pid, file);
     struct properties of_file = {0};
     struct bytes text;
+    struct stat st;
 
     bytes_init(&text, t->heap);
-    if (!whole_file_read(t->io, path, SIZE_MAX, &text))
+    if (stat(path, &st) == 0 && S_ISREG(st.st_mode) && !whole_file_read(t->io, path, SIZE_MAX, &text))
         properties_parse(&t->arena, bytes_slice(&text), &of_file);
     bytes_drop(&text);
     const char *id = properties_get(&of_file, "node.id");

@@ -71,6 +71,9 @@ static void serve(struct tool *t, const char *host, struct addr at)
                                        .sql_server = flag_text(&t->flags, "sql-server"),
                                        .read_only = flag_given(&t->flags, "read-only")};
     struct ui_server *server;
+
+    t->world->hand_down_pipes(); /* Each of the page's commands reads --command-config again. */
+
     const enum err err = ui_server_start(t, &options, &at, &server);
 
     if (err) {

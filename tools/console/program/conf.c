@@ -1,10 +1,9 @@
 /* Translates Kafka's client settings into those of librdkafka. */
+#include "base/system/io_uv_pipes.h"
 #include "base/text/text.h"
 #include "config/providers.h"
 #include "tools/console/program/console.h"
 #include <stdlib.h>
-
-enum { FILE_MAX = 1 << 20 };
 
 /* Kafka's name, librdkafka's name, and a divisor for the value. If librdkafka's name is NULL, the setting is
  * accepted but ignored. */
@@ -54,6 +53,11 @@ bool console_conf_set(struct console *c, const char *name, const char *value)
     }
     if (console_security_save_setting(c, name, value))
         return true;
+    /* librdkafka opens files such as ssl.ca.location itself, and once for each client. */
+    if (strcmp(strrchr(name, '.') ?: "", ".location") == 0 && pipe_replace_by_copy(&value)) {
+        console_fail(c, "%s can't be read", value);
+        return false;
+    }
     if (strcmp(name, "ssl.endpoint.identification.algorithm") == 0 && !value[0])
         value = "none";
     if (strcmp(name, "group.id") == 0)
@@ -82,16 +86,25 @@ bool console_conf_begin(struct console *c)
 
 bool console_read_file(struct console *c, const char *path, struct slice *out)
 {
-    char *text = arena_alloc(&c->arena, FILE_MAX);
-    FILE *f = fopen(path, "r");
+    const char *file = path;
+    FILE *f = pipe_replace_by_copy(&file) ? NULL : fopen(file, "r");
+    struct bytes text = {.heap = c->heap};
+    uint8_t block[4096];
 
-    if (!f) {
+    if (f)
+        rewind(f); /* On macOS, all readers of a pipe's copy share one position. */
+    for (size_t n; f && (n = fread(block, 1, sizeof(block), f)) > 0;)
+        bytes_add(&text, block, n);
+
+    const bool is_read = f && !ferror(f);
+
+    if (f)
+        fclose(f);
+    *out = text.len > 0 ? arena_copy(&c->arena, bytes_slice(&text)) : SLICE("");
+    bytes_drop(&text);
+    if (!is_read)
         console_fail(c, "%s can't be read", path);
-        return false;
-    }
-    *out = slice_of(text, fread(text, 1, FILE_MAX, f));
-    fclose(f);
-    return true;
+    return is_read;
 }
 
 static bool properties_read(struct console *c, const char *path, struct properties *out)

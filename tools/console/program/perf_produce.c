@@ -88,7 +88,6 @@ static bool payloads_read(struct console *c, struct payloads *p, const char *pat
 {
     const char *delimiter = flag_text(&c->flags, "payload-delimiter");
     struct slice rest;
-    long size = 0;
 
     if (!*delimiter) {
         console_usage(c, "--payload-delimiter is empty");
@@ -96,21 +95,12 @@ static bool payloads_read(struct console *c, struct payloads *p, const char *pat
     }
     if (strcmp(delimiter, "\\n") == 0)
         delimiter = "\n";
-
-    FILE *f = fopen(path, "r");
-
-    if (f && fseek(f, 0, SEEK_END) == 0)
-        size = ftell(f);
-    if (size <= 0) {
-        if (f)
-            fclose(f);
-        console_fail(c, "%s can't be read, or is empty", path);
+    if (!console_read_file(c, path, &rest))
+        return false;
+    if (rest.len == 0) {
+        console_fail(c, "%s is empty", path);
         return false;
     }
-    rewind(f);
-    rest = slice_of(arena_alloc(&c->arena, (size_t)size), (size_t)size);
-    rest.len = fread(rest.p, 1, rest.len, f);
-    fclose(f);
     p->v = arena_array(&c->arena, *p->v, rest.len + 1);
     while (rest.len) {
         uint8_t *at = memmem(rest.p, rest.len, delimiter, strlen(delimiter));

@@ -109,3 +109,25 @@ def test_report_has_only_the_logs_of_the_named_cluster(node, tmp_path):
     node.resume()
     assert "nothing to report" in weir("report", "-b", "127.0.0.1:1", "--output", tmp_path / "none.tar.gz", code=1).stderr
     other.stop()
+
+
+def test_add_controller_reads_only_the_settings_that_describe_the_voter(node, tmp_path):
+    """As with Kafka's tool, the file needn't be one with which a node could start."""
+    def add(*lines, code=0):
+        (tmp_path / "short").write_text("\n".join(["process.roles=controller", "node.id=2", f"log.dirs={node.data},/other", *lines]))
+        done = node.weir("metadata-quorum add-controller --dry-run", "--command-config", tmp_path / "short", code=code)
+        return done.stderr or done.stdout.split("endpoints: ")[1].strip()
+
+    assert add("controller.listener.names=C", "listeners=PLAINTEXT://a:1,C://a:2", "num.partitions=banana") == "C://a:2"
+    assert add("controller.listener.names=d, c", "listeners=C://:2", "advertised.listeners=c://b:3,D://[::1]:4") == "D://[::1]:4, C://b:3"
+    assert "has C://HOST:PORT" in add("controller.listener.names=C", "listeners=PLAINTEXT://a:1", code=2)
+    assert "lack controller.listener.names" in add(code=2)
+    assert "must contain controller" in add("process.roles=broker", code=2)
+    assert "node.id" in add("node.id=-1", code=2)
+    assert "/missing can't be read" in add("controller.listener.names=C", "metadata.log.dir=/missing", code=1)
+
+
+def test_add_controller_derives_the_listener_from_cluster_nodes(node, tmp_path):
+    (tmp_path / "settings").write_text(f"cluster.nodes=127.0.0.1:7092,127.0.0.1:7094,127.0.0.1:7096\nnode.id=2\nlog.dirs={node.data}\n")
+    added = node.weir("metadata-quorum add-controller --dry-run", "--command-config", tmp_path / "settings").stdout
+    assert "controller 2 " in added and added.endswith("CONTROLLER://127.0.0.1:7094\n")

@@ -1,4 +1,6 @@
 /* `weir metadata-quorum`: shows the controllers and their lag, and adds or removes one. */
+#include "base/text/text.h"
+#include "config/rows.h"
 #include "log/dir/dir.h"
 #include "proto/schema/AddRaftVoter.h"
 #include "proto/schema/DescribeCluster.h"
@@ -10,6 +12,7 @@
 #include "tools/client/view_reader.h"
 #include "tools/node/storage.h"
 #include <ctype.h>
+#include <strings.h>
 
 /* clang-format off */
 const struct flag flags_metadata_quorum[] = {
@@ -212,20 +215,89 @@ static const char *endpoints_text(struct tool *t, const struct AddRaftVoterReque
     return text;
 }
 
-/* Fills the request with the id, directory id and listeners of this machine's controller, from its settings
- * `c` and its metadata directory. Returns false after printing an error. */
-static bool voter_describe(struct tool *t, const struct config *c, struct AddRaftVoterRequest *in)
+/* Returns the setting's value without blanks around it, or NULL if the setting is missing or empty. */
+static const char *find_setting(struct tool *t, const struct properties *settings, const char *name)
 {
-    int n;
-    const struct config_listener *l = config_listeners(c, &n);
-    struct log_meta meta;
-    const char *dir = config_metadata_dir(c);
-    enum err err = log_meta_read(t->io, dir, &meta);
+    const struct slice value = slice_trim(SLICE(properties_get(settings, name) ?: ""));
 
-    if (!config_is_controller(c)) {
-        tool_usage(t, "the settings aren't those of a controller: process.roles must contain controller");
-        return false;
+    return value.len > 0 ? arena_str(&t->arena, value) : NULL;
+}
+
+/* Finds the listener `name` in a list such as the setting `listeners`. Returns zeros if the list lacks it. */
+static struct config_endpoint find_endpoint(const char *list, struct slice name)
+{
+    struct config_endpoint found;
+
+    for (struct slice rest = SLICE(list ?: ""), one; slice_cut(&rest, ',', &one);)
+        if (config_parse_endpoint(slice_trim(one), &found) && found.name.len == name.len &&
+            strncasecmp((const char *)found.name.p, (const char *)name.p, name.len) == 0)
+            return found;
+    return (struct config_endpoint){0};
+}
+
+/* Adds the controller listener `name` to the request, with the address that the node itself advertises. */
+static void add_voter_listener(struct tool *t, const struct properties *settings, struct slice name,
+                               struct AddRaftVoterRequest *in)
+{
+    const struct config_endpoint bound = find_endpoint(find_setting(t, settings, "listeners"), name);
+    const struct config_endpoint advertised =
+        find_endpoint(find_setting(t, settings, "advertised.listeners"), name);
+    struct slice host = advertised.host.len > 0 ? advertised.host : bound.host;
+    char machine[256];
+
+    if (!bound.name.p && !advertised.name.p) {
+        tool_usage(t,
+                   "neither listeners nor advertised.listeners has %.*s://HOST:PORT, which "
+                   "controller.listener.names asks for",
+                   STR(name));
+        return;
     }
+    if (host.len == 0 || slice_is(host, "0.0.0.0") || slice_is(host, "::")) {
+        host_full_name(t->io, machine, sizeof(machine));
+        host = SLICE(machine);
+    }
+
+    struct AddRaftVoterRequest_Listener *to = &in->listeners.v[in->listeners.n++];
+
+    to->name = arena_copy(&t->arena, name);
+    for (size_t i = 0; i < name.len; i++)
+        to->name.p[i] = (uint8_t)toupper(name.p[i]);
+    to->host = arena_copy(&t->arena, host);
+    to->port = advertised.port ?: bound.port;
+}
+
+/* Returns metadata.log.dir, or else the first log directory. */
+static const char *find_metadata_dir(struct tool *t, const struct properties *settings)
+{
+    const char *dirs = find_setting(t, settings, "log.dirs") ?: find_setting(t, settings, "log.dir");
+
+    dirs = dirs ?: config_default(CONFIG_BROKER, SLICE("log.dir"));
+    return find_setting(t, settings, "metadata.log.dir")
+               ?: arena_str(&t->arena, slice_trim(slice_of(dirs, strcspn(dirs, ","))));
+}
+
+/* Fills the request with the id, directory id and listeners of this machine's controller. As in Kafka's tool,
+ * no other setting matters, so the file needn't be one with which a node could start. Returns false after
+ * printing an error. */
+static bool voter_describe(struct tool *t, const struct properties *settings, struct AddRaftVoterRequest *in)
+{
+    const char *names = find_setting(t, settings, "controller.listener.names");
+    const char *id_text = find_setting(t, settings, "node.id") ?: find_setting(t, settings, "broker.id");
+    const char *dir = find_metadata_dir(t, settings);
+    struct log_meta meta;
+    int64_t id;
+
+    if (!strstr(find_setting(t, settings, "process.roles") ?: "", "controller"))
+        tool_usage(t, "the settings aren't those of a controller: process.roles must contain controller");
+    else if (!slice_int(SLICE(id_text ?: ""), 0, INT32_MAX, &id))
+        tool_usage(t, "the settings need the controller's node.id, which is a number from 0 on");
+    else if (!names)
+        tool_usage(t, "the settings lack controller.listener.names");
+    if (t->ended)
+        return false;
+
+    const enum err err = log_meta_read(t->io, dir, &meta);
+
     if (err) {
         tool_fail(
             t,
@@ -235,26 +307,21 @@ static bool voter_describe(struct tool *t, const struct config *c, struct AddRaf
         return false;
     }
     in->timeout_ms = TIMEOUT_MS;
-    in->voter_id = (int32_t)config_int(c, C_node_id);
+    in->voter_id = (int32_t)id;
     in->voter_directory_id = meta.directory_id;
-    PROTO_ARRAY_NEW(&t->arena, AddRaftVoterRequest_Listener, in->listeners, n);
+    PROTO_ARRAY_NEW(&t->arena, AddRaftVoterRequest_Listener, in->listeners, (int)strlen(names) + 1);
     in->listeners.n = 0;
-    for (int i = 0; i < n; i++) {
-        if (!l[i].controller)
-            continue;
-        struct AddRaftVoterRequest_Listener *to = &in->listeners.v[in->listeners.n++];
-
-        to->name = arena_copy(&t->arena, SLICE(l[i].name));
-        to->host = arena_copy(&t->arena, SLICE(config_advertised_host(c, &l[i])));
-        to->port = l[i].advertised_port ? l[i].advertised_port : l[i].port;
-    }
-    return true;
+    for (struct slice rest = SLICE(names), name; !t->ended && slice_cut(&rest, ',', &name);)
+        if (slice_trim(name).len > 0)
+            add_voter_listener(t, settings, slice_trim(name), in);
+    return !t->ended;
 }
 
 static void add_controller(struct tool *t)
 {
     const char *path = flag_text(&t->flags, "command-config");
     bool dry = flag_given(&t->flags, "dry-run");
+    struct properties settings;
     char id[UUID_TEXT_LEN + 1];
 
     if (!flag_given(&t->flags, "command-config")) {
@@ -262,17 +329,10 @@ static void add_controller(struct tool *t)
                       "its server.properties");
         return;
     }
-    struct config *c = storage_load_config(t, path, NULL, 0);
-    if (!c)
+    if (!storage_read_node_settings(t, path, &settings) || !session_begin(t))
         return;
-    if (!session_begin(t)) {
-        config_drop(c);
-        return;
-    }
     struct AddRaftVoterRequest *in = session_request(t, API_AddRaftVoter);
-    bool ok = voter_describe(t, c, in);
-    config_drop(c);
-    if (!ok)
+    if (!voter_describe(t, &settings, in))
         return;
     in->cluster_id = SLICE_NULL;
     uuid_text(in->voter_directory_id, id);

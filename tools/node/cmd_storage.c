@@ -45,12 +45,27 @@ struct config *storage_load_node_config(struct tool *t, const struct node_source
     return err ? NULL : c;
 }
 
-struct config *storage_load_config(struct tool *t, const char *path, const char *const *sets, int n_sets)
+bool storage_read_node_settings(struct tool *t, const char *path, struct properties *out)
 {
+    const struct config_world world = tool_config_world(t);
+    const struct node_source node = {.path = path, .port = NODE_PORT};
     struct node_presets presets;
+    struct properties file;
 
-    return storage_load_node_config(
-        t, &(struct node_source){.path = path, .sets = sets, .n_sets = n_sets, .port = NODE_PORT}, &presets);
+    if (!node_presets_find(t->io, &world, &t->arena, &node, &presets)) {
+        tool_fail(t, "%s", presets.error.text);
+        return false;
+    }
+    if (!tool_read_properties(t, path, &file))
+        return false;
+    *out = (struct properties){0}; /* The last value of a name counts. */
+    for (int i = 0; i < presets.n; i++)
+        (void)property_split(&t->arena, presets.v[i], vector_add(&t->arena, out));
+    each_value (setting, file)
+        *vector_add(&t->arena, out) = setting;
+    each_value (override, presets.overrides)
+        (void)property_split(&t->arena, override, vector_add(&t->arena, out));
+    return tool_expand_settings(t, out);
 }
 
 struct config *storage_load_config_from_flags(struct tool *t)
@@ -62,7 +77,11 @@ struct config *storage_load_config_from_flags(struct tool *t)
         tool_usage(t, "--config FILE is missing: the server.properties of the node");
         return NULL;
     }
-    return storage_load_config(t, path, sets->list, sets->n);
+
+    const struct node_source node = {.path = path, .sets = sets->list, .n_sets = sets->n, .port = NODE_PORT};
+    struct node_presets presets;
+
+    return storage_load_node_config(t, &node, &presets);
 }
 
 /* ---- Directories ---- */

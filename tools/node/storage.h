@@ -11,9 +11,9 @@
  * `presets`. Returns NULL after tool_fail(). */
 struct config *storage_load_node_config(struct tool *t, const struct node_source *from,
                                         struct node_presets *presets);
-/* Loads the settings from the file `path`, unless that is NULL, and then applies the name=value overrides in
- * `sets`. */
-struct config *storage_load_config(struct tool *t, const char *path, const char *const *sets, int n_sets);
+/* Reads a node's settings file together with its presets, without checking that a node could start with those
+ * settings. Returns false after printing an error. */
+bool storage_read_node_settings(struct tool *t, const char *path, struct properties *out);
 /* Loads the settings from the command's --config and --set. */
 struct config *storage_load_config_from_flags(struct tool *t);
 /* Lists the metadata log's directory, and then the directories of log.dirs, without duplicates. Returns the

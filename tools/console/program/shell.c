@@ -25,6 +25,12 @@ static void terminal_write(void *arg, int fd, struct slice bytes)
     }
 }
 
+static const char *get_variable(void *arg, const char *name)
+{
+    (void)arg;
+    return getenv(name);
+}
+
 static void do_nothing(void *arg)
 {
     (void)arg;
@@ -80,7 +86,8 @@ static void run_lines_from_stdin(struct session *s)
 int console_metadata_shell(int argc, char **argv)
 {
     static const struct flag flags[] = {METADATA_SHELL_FLAGS, FLAGS_METADATA, {0}};
-    static const struct tool_world world = {.write = terminal_write, .interruptible = do_nothing};
+    static const struct tool_world world = {
+        .write = terminal_write, .env = get_variable, .interruptible = do_nothing};
     struct io *io = io_uv_new();
     struct session s = {0};
     struct bytes why;

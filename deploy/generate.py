@@ -29,6 +29,10 @@ flags. It also runs under the script's name: the package has these names in `/us
 |---|---|
 | `WEIR_BOOTSTRAP_SERVERS` | `--bootstrap-server` |
 | `WEIR_COMMAND_CONFIG` | `--command-config` |
+| `WEIR_PROFILE` | `--profile`, which [stands for both](manual.md#work-with-several-clusters). Kafka's scripts ignore this variable |
+
+Wherever a command reads a file, a pipe works too: `<(…)`, `/dev/stdin` or a FIFO. That keeps a password off the disk. The command reads the pipe once,
+to its end. A node takes its settings file from a pipe, but not its key stores, because it reads those again while it runs.
 
 {exit_codes}
 
@@ -37,14 +41,17 @@ Every command takes these flags, unless it lists another meaning:
 {common_flags}
 ## Short forms
 
-The commands for topics, records and groups also take their action and the name as words: `weir topics create orders`,
-`weir produce orders`, `weir consume orders --from-beginning`, `weir groups describe billing`. Without either, as in
-`weir topics`, the action is `list`. Put flags after the words, because some flags take several values.
+The commands for topics, records, groups, users, ACLs, quotas and profiles also take their action and the name as words: `weir topics create orders`,
+`weir produce orders`, `weir groups describe billing`, `weir acls list alice`. Without either, as in
+`weir topics`, the action is `list`. Put flags after the words, because some flags take several values. Other usual words for an action work
+too, such as `add` for `create`, `remove` for `delete`, and `show` for `describe`.
 
-A short form does what its flags do, with two differences:
+A short form does what its flags do, with these differences:
 
 - The word is the name of one topic, and never a regular expression.
 - Only `weir topics create` creates the topic. If it is missing, the other commands fail and suggest a similar name.
+- In `weir acls`, the word `alice` stands for `User:alice`, and a terminal gets a table.
+- `weir acls remove` asks before it removes all ACLs of a user, or all ACLs of a resource.
 
 Kafka's scripts have no short forms.
 
@@ -129,7 +136,13 @@ the default of \-\-bootstrap\-server
 .TP
 .B WEIR_COMMAND_CONFIG
 the default of \-\-command\-config
+.TP
+.B WEIR_PROFILE
+the default of \-\-profile, except under the names of Kafka's scripts
 .SH FILES
+.TP
+.I ~/.config/weir/profiles/NAME.properties
+a profile: the address of a cluster, and the settings of the client. XDG_CONFIG_HOME replaces ~/.config
 .TP
 .I /etc/weir/server.properties
 settings of the service
@@ -159,13 +172,15 @@ Each line of server.properties is name=value. The settings of topics, groups and
 .BR weir (1)
 """
 
-COMPLETION = r"""# Completes the commands and flags of weir(1).
+COMPLETION = r"""# Completes the commands, actions, flags and profiles of weir(1).
 _weir() {{
     local word=${{COMP_WORDS[COMP_CWORD]}} words
     case "${{COMP_WORDS[*]:1:COMP_CWORD-1}} " in
+    *" --profile " | "profiles remove ")
+        words=$(command ls "${{XDG_CONFIG_HOME:-$HOME/.config}}/weir/profiles" 2>/dev/null | sed -n 's/^\([A-Za-z0-9._-]*\)\.properties$/\1/p') ;;
 {cases}    ' ') words="{names}" ;;
     esac
-    [[ $word == -* || $words != -* ]] || words= # files, unless a flag was begun
+    [[ $word == -* ]] || words=${{words%%--*}} # flags only if one was begun; without any word, files
     mapfile -t COMPREPLY < <(compgen -W "$words" -- "$word")
 }}
 complete -o default -F _weir weir
@@ -312,13 +327,16 @@ def roff_list(entries):
 
 
 def completion(commands):
-    words = {}
+    """After the first word of a command come its actions and second words, and after those only flags."""
+    flags, actions = {}, {}
     for c in commands:
         first, *second = c.name.split()
-        if second:
-            words.setdefault(first, []).extend(second)
-        words[c.name] = [word for flag, _ in c.flags for word in re.findall(r"--[a-z.-]+", flag)]
-    cases = "".join(f'    "{name} "*) words="{" ".join(words[name])}" ;;\n' for name in sorted(words, reverse=True))
+        flags[c.name] = [word for flag, _ in c.flags for word in re.findall(r"--[a-z.-]+", flag)]
+        of_forms = [word for short, _ in c.forms for word in re.findall(r"^weir \S+ \[?([a-z-]+)", short)]
+        of_rows = [flag for flag, _ in c.flags if not flag.startswith("-")]
+        actions.setdefault(first, []).extend(second or of_forms + of_rows)
+    cases = "".join(f'    "{name} ") words="{" ".join(actions[name] + flags.get(name, []))}" ;;\n' for name in actions if actions[name])
+    cases += "".join(f'    "{name} "*) words="{" ".join(flags[name])}" ;;\n' for name in sorted(flags, reverse=True))
     return COMPLETION.format(cases=cases, names=" ".join(dict.fromkeys(c.name.split()[0] for c in commands)))
 
 

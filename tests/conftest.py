@@ -23,6 +23,7 @@ def pytest_configure(config):
     most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))  # some tests open more connections than a shell allows
     BUILD.mkdir(exist_ok=True)
+    os.environ.pop("WEIR_PROFILE", None)  # no test may reach the cluster of whoever runs it
 
 
 def pytest_collection_modifyitems(config, items):

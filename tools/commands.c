@@ -2,6 +2,7 @@
 #include "tools/cli/commands.h"
 #include "base/text/text.h"
 #include "cluster/findings.h"
+#include "tools/cli/profile.h"
 #include "tools/cli/screen.h"
 #include "tools/cli/short_form.h"
 
@@ -200,23 +201,6 @@ static void run_without_command(struct tool *t, int argc, char **argv)
 
 /* ---- running a command ---- */
 
-static void set_default_from_env(struct tool *t, const char *flag, const char *variable)
-{
-    const char *value = t->world->env ? t->world->env(t->world->arg, variable) : NULL;
-
-    if (value && *value && flag_is_defined(&t->flags, flag))
-        flag_set_default(&t->flags, flag, value);
-}
-
-/* Flags override these variables. --producer.config and --consumer.config count as --command-config, which
- * replaced them. */
-static void set_defaults_from_env(struct tool *t)
-{
-    set_default_from_env(t, "bootstrap-server", "WEIR_BOOTSTRAP_SERVERS");
-    if (!flag_is_present(&t->flags, "producer.config") && !flag_is_present(&t->flags, "consumer.config"))
-        set_default_from_env(t, "command-config", "WEIR_COMMAND_CONFIG");
-}
-
 /* Adjusts the exit code for those who expect other codes than weir's usual ones:
  * - To a monitoring system, the exit codes 1 and 2 of `weir status` are warnings about the cluster. So if the
  *   command itself fails, it exits with 3 (unknown).
@@ -290,13 +274,15 @@ void command_run(struct tool *t, int argc, char **argv)
     if (!parse_arguments(t, c))
         return;
     screen_choose_format(t, flag_given(&t->flags, "json"));
-    set_defaults_from_env(t);
+
+    const bool has_address_as_word = c->run == cmd_e2e_latency && t->flags.n_rest > 0;
+
     /* A --version with a value is the version of a schema, and doesn't ask for weir's version. */
     if (flag_given(&t->flags, "help"))
         print_command_help(t, c);
     else if (flag_given(&t->flags, "version") && !flag_text(&t->flags, "version"))
         bytes_printf(&t->out, "%s\n", WEIR_VERSION_TEXT);
-    else
+    else if (profile_choose_cluster(t, has_address_as_word))
         c->run(t);
     if (t->cleanup)
         t->cleanup(t);

@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/ioctl.h>
+#include <termios.h>
 #include <unistd.h>
 
 /* Writes all bytes, or ends the process. A closed pipe, as in `weir topics | head`, needs no message. */
@@ -80,6 +81,26 @@ static bool read_line(void *arg, char *to, size_t capacity)
     return isatty(STDIN_FILENO) && fgets(to, (int)capacity, stdin) != NULL;
 }
 
+static bool read_password(const char *prompt, char *to, size_t capacity)
+{
+    struct termios usual;
+
+    if (tcgetattr(STDIN_FILENO, &usual) != 0)
+        return false;
+
+    struct termios silent = usual;
+
+    silent.c_lflag &= ~(tcflag_t)ECHO;
+    if (tcsetattr(STDIN_FILENO, TCSANOW, &silent) != 0)
+        return false;
+    fputs(prompt, stderr);
+    if (!fgets(to, (int)capacity, stdin))
+        *to = 0;
+    (void)tcsetattr(STDIN_FILENO, TCSANOW, &usual);
+    fputs("\n", stderr);
+    return true;
+}
+
 /* Unblocks all signals, so that Ctrl-C ends the process. io_uv_new() has blocked SIGINT and SIGTERM for its
  * loops. */
 static void unblock_signals(void *arg)
@@ -129,6 +150,7 @@ int main(int argc, char **argv)
                                             .read_line = read_line,
                                             .exec = program_exec,
                                             .hand_down_pipes = pipe_hand_down_copies,
+                                            .read_password = read_password,
                                             .socket_ticket = io_uv_socket_ticket,
                                             .interruptible = unblock_signals};
 

@@ -106,7 +106,8 @@ class Machines(list):
             machine.nspawn.wait_until("systemd has booted", machine.has_booted)
 
     def desk(self, *words, **options):
-        return run(*words, env={**os.environ, "PATH": f"{RUN}/desk/usr/bin:{os.environ['PATH']}"}, cwd=RUN, **options).stdout
+        env = {**os.environ, "PATH": f"{RUN}/desk/usr/bin:{os.environ['PATH']}", "XDG_CONFIG_HOME": f"{RUN}/desk/config"}
+        return run(*words, env=env, cwd=RUN, **options).stdout
 
     def weir(self, command, *words, **options):
         return self.desk("weir", command, "-b", self.bootstrap, *words, **options)

@@ -49,8 +49,8 @@ def on_terminal(brokers, command, *words, columns=80, typed="", code=0, meanwhil
     ours, theirs = pty.openpty()
     fcntl.ioctl(theirs, termios.TIOCSWINSZ, struct.pack("HHHH", 24, columns, 0, 0))
     os.write(ours, typed.encode())
-    process = subprocess.Popen([WEIR, *command.split(), "--bootstrap-server", brokers.bootstrap, *words],
-                               stdin=theirs, stdout=theirs, stderr=theirs)
+    address = ["--bootstrap-server", brokers.bootstrap] if brokers else []
+    process = subprocess.Popen([WEIR, *command.split(), *address, *words], stdin=theirs, stdout=theirs, stderr=theirs)
     at_end(process.kill)
     os.close(theirs)
     shown = b""

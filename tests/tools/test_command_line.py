@@ -135,3 +135,13 @@ def test_manual_pages_are_made_from_the_help_texts(tmp_path):
     run(sys.executable, ROOT / "deploy/generate.py", WEIR, "--man", tmp_path)
     assert ".SS weir \\&status\n" in (tmp_path / "weir.1").read_text()
     assert "min.insync.replicas" in (tmp_path / "weir.properties.5").read_text()
+
+
+def test_the_shell_completes_commands_actions_flags_and_profiles(tmp_path):
+    run(sys.executable, ROOT / "deploy/generate.py", WEIR, "--man", tmp_path)
+    env = {**os.environ, "XDG_CONFIG_HOME": str(tmp_path)}
+    weir("profiles", "add", "prod", "-b", "a:1", env=env)
+    script = 'source "$0"; COMP_WORDS=(weir "$@"); COMP_CWORD=$#; _weir; echo "${COMPREPLY[@]}"'
+    for line, offered in (("us", "users"), ("users se", "set-password"), ("topics list", "list list-deleted"), ("topics list --si", "--sizes"),
+                          ("users create ", ""), ("topics --profile p", "prod"), ("profiles remove ", "prod")):
+        assert sorted(run("bash", "-c", script, tmp_path / "weir.bash-completion", *line.split(" "), env=env).stdout.split()) == offered.split()

@@ -1,5 +1,7 @@
 """Words in the place of Kafka's flags, as in `weir topics create orders`."""
+import os
 import re
+import shutil
 
 import pytest
 
@@ -91,9 +93,14 @@ def test_kafkas_scripts_have_no_short_forms(tmp_path, line, error):
     assert "Short forms" not in run(tmp_path / name, "--help").stdout
 
 
-def test_each_documented_form_is_accepted_as_its_flags_are():
+def test_each_documented_form_is_accepted_as_its_flags_are(tmp_path):
+    def run_form(line):
+        line = re.sub(r"\[?USER\.\.\.\]?$", "User:a --topic t", line.replace("[list]", ""))  # ACLs need a principal and a resource
+        shutil.rmtree(tmp_path / "weir", ignore_errors=True)  # the profile of the line before
+        return weir(*line.split(), *NO_BROKER, input="", code=None, env={**os.environ, "XDG_CONFIG_HOME": str(tmp_path)})
+
     forms = re.findall(r"(?m)^\| `weir (.*)` \| `weir (.*)` \|$", (ROOT / "docs/commands.md").read_text())
     assert ("topics create TOPIC", "topics --create --topic TOPIC") in forms
     for form in (form for form in forms if "watch" not in form[0]):  # it waits for a broker until Ctrl-C
-        short, long = (weir(*line.replace("[list]", "").split(), *NO_BROKER, input="", code=None) for line in form)
+        short, long = map(run_form, form)
         assert (short.returncode, short.stdout, short.stderr) == (long.returncode, long.stdout, long.stderr), form

@@ -6,6 +6,7 @@ import pytest
 
 from harness.cluster import Cluster
 from harness.node import weir
+from harness.wait import until
 from tools.support import create_topic, on_terminal, write_json
 
 pytestmark = [pytest.mark.basic, pytest.mark.asan]
@@ -168,3 +169,21 @@ def test_configs_and_acls_work_through_any_controller(tmp_path):
         assert "User:alice" not in ask("acls --list").stdout
     assert "node 9 isn't a controller" in ask("configs --describe --broker 9", code=1).stderr
     assert "ask a broker with --bootstrap-server" in ask("configs --describe --entity-type topics", code=1).stderr
+
+
+def test_list_shows_the_sizes_of_one_replica_and_of_all(cluster):
+    """A sum that lacks a replica doesn't pass for the whole."""
+    def sizes():
+        return {topic.pop("topic"): topic for topic in cluster.json("topics list --sizes")}
+
+    cluster.weir("topics create empty")
+    cluster.weir("topics create t --partitions 2 --replication-factor 3")
+    cluster.weir("produce t", input="a record\n" * 1000)
+    until("all replicas have the records", lambda: sizes()["t"]["bytesOfAllReplicas"] == 3 * sizes()["t"]["bytes"])
+    on_disk = sum(path.stat().st_size for path in cluster.nodes[0].data.glob("*/t-*/*.log"))
+    assert sizes()["t"] == {"partitions": 2, "bytes": on_disk, "bytesOfAllReplicas": 3 * on_disk} and sizes()["empty"]["bytes"] == 0
+    assert cluster.weir("topics list --sizes --topic t").stdout.split()[4:] == ["t", "2", str(on_disk), str(3 * on_disk)]
+    cluster.nodes[2].stop()
+    assert sizes()["t"] == {"partitions": 2, "bytes": on_disk, "bytesOfAllReplicas": None}
+    assert "at least" in on_terminal(cluster, "topics list --sizes")
+    cluster.nodes[2].start()

@@ -1,16 +1,18 @@
 /* `weir acls`: adds, removes and lists ACLs. */
+#include "tools/admin/cmd_acls.h"
 #include "metadata/acl.h"
 #include "proto/records/AccessControlEntryRecord.h"
 #include "proto/schema/CreateAcls.h"
 #include "proto/schema/DeleteAcls.h"
 #include "proto/schema/DescribeAcls.h"
 #include "tools/cli/commands.h"
+#include "tools/cli/screen.h"
 #include "tools/client/session.h"
 
 /* clang-format off */
 const struct flag flags_acls[] = {
     {"add", 0, FLAG_BOOL, NULL, NULL, NULL, "add ACLs"},
-    {"remove", 0, FLAG_BOOL, NULL, NULL, NULL, "remove the ACLs that the other flags describe"},
+    {"remove", 0, FLAG_BOOL, NULL, NULL, NULL, "remove the ACLs that the other flags describe; `weir acls remove USER` alone removes all of that user"},
     {"list", 0, FLAG_BOOL, NULL, NULL, NULL, "list ACLs: all of them, or those of the named resources"},
     {"topic", 0, FLAG_LIST, "NAME", NULL, NULL, "a topic; '*': all topics"},
     {"group", 0, FLAG_LIST, "NAME", NULL, NULL, "a group; '*': all groups"},
@@ -28,7 +30,8 @@ const struct flag flags_acls[] = {
     {"idempotent", 0, FLAG_BOOL, NULL, NULL, NULL, "with --producer: also what an idempotent producer needs on brokers before Kafka 2.8"},
     {"consumer", 0, FLAG_BOOL, NULL, NULL, NULL, "all operations that a consumer needs on --topic and --group"},
     {"principal", 0, FLAG_LIST, "USER", NULL, NULL, "with --list: only the ACLs of these users"},
-    {"force", 0, FLAG_BOOL, NULL, NULL, NULL, "has no effect: ACLs are removed without confirmation"},
+    {"force", 0, FLAG_BOOL, NULL, NULL, NULL, "the same as --yes; only `weir acls remove` asks, and --remove never does"},
+    FLAG_YES,
     FLAG_CONTROLLERS,
     FLAGS_CLIENT,
     {0},
@@ -49,9 +52,16 @@ typedef struct AccessControlEntryRecord acl_entry;
 /* The resources and ACLs that the command's flags specify. */
 struct acls {
     int8_t pattern;
+    bool is_all_of_users; /* no resource is named, and all ACLs of the users are to be removed */
     VECTOR(struct resource) resources;
     VECTOR(acl_entry) entries; /* of all resources */
 };
+
+/* Returns true if the action is a word, as in `weir acls remove`. Kafka's flags keep Kafka's behaviour. */
+static bool is_short_form(const struct tool *t, const char *action)
+{
+    return flag_given(&t->flags, action) && flag_list(&t->flags, action)->times == 0;
+}
 
 /* ---- names ---- */
 
@@ -214,6 +224,18 @@ static const struct layout entry_lines = {
     .line = "\t(principal={principal}, host={host}, operation={operation|UNKNOWN}, "
             "permissionType={permissionType|UNKNOWN})\n"};
 
+static const struct column entry_columns[] = {
+    COLUMN("PRINCIPAL", "{principal}"),
+    COLUMN("PERMISSION", "{permissionType|UNKNOWN}"),
+    COLUMN("OPERATION", "{operation|UNKNOWN}"),
+    COLUMN("RESOURCE", "{resourceType|UNKNOWN}"),
+    COLUMN("NAME", "{resourceName}"),
+    COLUMN("PATTERN", "{patternType|UNKNOWN}"),
+    COLUMN("HOST", "{host}"),
+    {0},
+};
+static const struct layout entry_table = {.columns = entry_columns, .empty = "No ACLs.\n"};
+
 /* Prints one ACL. If `heading` isn't NULL, that template is printed first. */
 static void print_acl_row(struct rows *r, const acl_entry *a, const char *heading)
 {
@@ -269,10 +291,18 @@ static void acls_add(struct tool *t, const struct acls *s)
 static struct DeleteAclsRequest *build_delete_acls_request(struct tool *t, const struct acls *s)
 {
     struct DeleteAclsRequest *in = session_request(t, API_DeleteAcls);
+    const struct flag_value *users = flag_list(&t->flags, "allow-principal");
     int n = 0;
 
     PROTO_ARRAY_NEW(&t->arena, DeleteAclsRequest_DeleteAclsFilter, in->filters,
-                    s->entries.n + s->resources.n);
+                    s->entries.n + s->resources.n + users->n);
+    for (int i = 0; s->is_all_of_users && i < users->n; i++)
+        in->filters.v[n++] =
+            (struct DeleteAclsRequest_DeleteAclsFilter){.resource_type_filter = RES_ANY,
+                                                        .pattern_type_filter = ACL_ANY_PATTERN,
+                                                        .principal_filter = SLICE(users->list[i]),
+                                                        .operation = OP_ANY,
+                                                        .permission_type = ACL_ANY_PERMISSION};
     each (r, s->resources) {
         struct DeleteAclsRequest_DeleteAclsFilter f = {.resource_type_filter = r->type,
                                                        .resource_name_filter = r->name,
@@ -294,8 +324,33 @@ static struct DeleteAclsRequest *build_delete_acls_request(struct tool *t, const
     return in;
 }
 
+/* The short form asks before it removes ACLs that the user hasn't spelt out. A word in the wrong place is enough
+ * for that: in `weir acls remove --topic orders alice`, alice is a second topic. */
+static bool confirm_removal(struct tool *t, const struct acls *s)
+{
+    const struct flag_value *users = flag_list(&t->flags, "allow-principal");
+    const char *names = "";
+
+    if (!is_short_form(t, "remove") || s->entries.n > 0 || flag_given(&t->flags, "force"))
+        return true;
+    for (int i = 0; i < users->n; i++)
+        names = arena_printf(&t->arena, "%s%s%s", names, i ? ", " : "", users->list[i]);
+    if (s->is_all_of_users)
+        return screen_confirm(t, CONFIRM_REQUIRED, "All ACLs of %s will be removed, also those that deny.",
+                              names);
+    each (r, s->resources)
+        names = arena_printf(&t->arena, "%s%s%s %.*s", names, *names ? ", " : "", acl_resource_name(r->type),
+                             STR(r->name));
+    return screen_confirm(t, CONFIRM_REQUIRED, "The ACLs of all users will be removed from: %s", names);
+}
+
 static void acls_remove(struct tool *t, const struct acls *s)
 {
+    int n_removed = 0;
+
+    if (!confirm_removal(t, s))
+        return;
+
     const struct DeleteAclsResponse *out =
         session_send(t, session_controller_route(t), API_DeleteAcls, build_delete_acls_request(t, s));
 
@@ -306,7 +361,18 @@ static void acls_remove(struct tool *t, const struct acls *s)
                                       out->filter_results.v[i].error_message));
     if (t->ended)
         return;
-    rows_begin(&t->rows, NULL, NULL); /* Kafka's tool prints nothing */
+    each (filter_result, out->filter_results)
+        n_removed += filter_result->matching_acls.n;
+    if (n_removed == 0 && is_short_form(t, "remove"))
+        tool_warn(
+            t, "No ACL was removed, because none has exactly this user, operation and resource. `weir acls "
+               "list` shows the ACLs.");
+
+    const bool shows_table = n_removed > 0 && is_short_form(t, "remove") && screen_is_terminal(t);
+
+    if (shows_table)
+        rows_printf(&t->rows, "Removed:\n");
+    rows_begin(&t->rows, NULL, shows_table ? &entry_table : NULL); /* Kafka's tool prints nothing */
     each (filter_result, out->filter_results)
         each (a, filter_result->matching_acls) {
             const acl_entry entry = {.resource_type = a->resource_type,
@@ -324,10 +390,13 @@ static void acls_remove(struct tool *t, const struct acls *s)
 
 /* ---- --list ---- */
 
-/* Prints the ACLs of one principal, or of all if `principal` is NULL. */
-static void print_described_acls(struct rows *r, const struct DescribeAclsResponse *out,
-                                 const char *principal)
+/* Prints the ACLs of one principal, or of all if `principal` is NULL, and returns their number. Only Kafka's
+ * text has a heading for each resource. */
+static int print_described_acls(struct rows *r, const struct DescribeAclsResponse *out, const char *principal,
+                                bool has_headings)
 {
+    int n = 0;
+
     each (resource, out->resources) {
         int printed = 0;
 
@@ -341,11 +410,51 @@ static void print_described_acls(struct rows *r, const struct DescribeAclsRespon
                                      .permission_type = a->permission_type};
 
             if (!principal || slice_eq(a->principal, SLICE(principal)))
-                print_acl_row(r, &entry, printed++ ? NULL : "Current " RESOURCE_TEXT "\n");
+                print_acl_row(r, &entry,
+                              printed++ == 0 && has_headings ? "Current " RESOURCE_TEXT "\n" : NULL);
         }
-        if (printed)
+        if (printed && has_headings)
             rows_printf(r, "\n");
+        n += printed;
     }
+    return n;
+}
+
+/* A null `name` asks for the ACLs of all resources of the type. */
+static struct client_call *queue_describe(struct tool *t, struct client_route route, int8_t type,
+                                          struct slice name, int8_t pattern)
+{
+    struct DescribeAclsRequest *in = session_request(t, API_DescribeAcls);
+
+    in->resource_type_filter = type;
+    in->resource_name_filter = name;
+    in->pattern_type_filter = name.p ? pattern : ACL_ANY_PATTERN;
+    in->principal_filter = in->host_filter = SLICE_NULL;
+    in->operation = OP_ANY;
+    in->permission_type = ACL_ANY_PERMISSION;
+    return session_queue_call(t, route, API_DescribeAcls, in);
+}
+
+int acls_print_of_principal(struct tool *t, const char *principal)
+{
+    const struct client_call *call = queue_describe(t, client_any(), RES_ANY, SLICE_NULL, ACL_ANY_PATTERN);
+
+    session_wait(t);
+
+    const struct DescribeAclsResponse *out = call->out;
+
+    if (call->err || out->error_code) {
+        tool_warn(t, "The ACLs can't be listed: %s",
+                  call->err ? tool_call_error_text(t, call)
+                            : tool_error_text(t, out->error_code, out->error_message));
+        return 0;
+    }
+    rows_begin(&t->rows, "acls", &entry_table);
+
+    const int n = print_described_acls(&t->rows, out, principal, false);
+
+    rows_end(&t->rows);
+    return n;
 }
 
 /* Lists the ACLs of the named resources, or of all. Brokers are asked for the ACLs of every principal, and
@@ -353,22 +462,14 @@ static void print_described_acls(struct rows *r, const struct DescribeAclsRespon
 static void acls_list(struct tool *t, struct acls *s)
 {
     const struct flag_value *only = flag_list(&t->flags, "principal");
+    const bool shows_table = is_short_form(t, "list") && screen_is_terminal(t);
 
     if (s->resources.n == 0)
         resource_add(t, s, RES_ANY, SLICE_NULL);
     const struct client_route route = session_controller_route(t);
     struct client_call **calls = arena_array(&t->arena, struct client_call *, s->resources.n);
-    for (int i = 0; i < s->resources.n; i++) {
-        struct DescribeAclsRequest *in = session_request(t, API_DescribeAcls);
-
-        in->resource_type_filter = s->resources.v[i].type;
-        in->resource_name_filter = s->resources.v[i].name;
-        in->pattern_type_filter = s->resources.v[i].name.p ? s->pattern : ACL_ANY_PATTERN;
-        in->principal_filter = in->host_filter = SLICE_NULL;
-        in->operation = OP_ANY;
-        in->permission_type = ACL_ANY_PERMISSION;
-        calls[i] = session_queue_call(t, route, API_DescribeAcls, in);
-    }
+    for (int i = 0; i < s->resources.n; i++)
+        calls[i] = queue_describe(t, route, s->resources.v[i].type, s->resources.v[i].name, s->pattern);
     session_wait(t);
     for (int i = 0; i < s->resources.n; i++) {
         const struct DescribeAclsResponse *out = tool_response_or_fail(t, calls[i]);
@@ -379,12 +480,12 @@ static void acls_list(struct tool *t, struct acls *s)
         if (t->ended)
             return;
     }
-    rows_begin(&t->rows, NULL, &entry_lines);
+    rows_begin(&t->rows, NULL, shows_table ? &entry_table : &entry_lines);
     for (int p = 0; p < max(only->n, 1); p++) {
-        if (only->n)
+        if (only->n && !shows_table)
             rows_printf(&t->rows, "ACLs for principal `%s`\n", only->list[p]);
         for (int i = 0; i < s->resources.n; i++)
-            print_described_acls(&t->rows, calls[i]->out, only->n ? only->list[p] : NULL);
+            (void)print_described_acls(&t->rows, calls[i]->out, only->n ? only->list[p] : NULL, !shows_table);
     }
     rows_end(&t->rows);
 }
@@ -401,7 +502,8 @@ static bool arguments_check(struct tool *t)
     if (GIVEN("add") + GIVEN("remove") + GIVEN("list") != 1)
         tool_usage(t, "acls needs one of --add, --remove and --list");
     else if (GIVEN("add") && !has_principal)
-        tool_usage(t, "--add needs --allow-principal or --deny-principal");
+        tool_usage(t, "--add needs --allow-principal or --deny-principal; in the short form, the user comes "
+                      "first: `weir acls add alice --producer --topic orders`");
     else if (GIVEN("list") && (has_principal || has_role))
         tool_usage(t, "--list selects users by --principal, and takes no flags for adding ACLs");
     else if (!GIVEN("list") && GIVEN("principal"))
@@ -431,6 +533,29 @@ static bool check_principal_format(struct tool *t, const char *flag)
     return true;
 }
 
+/* In a short form, alice stands for User:alice. The words are the last values of their flag. */
+static void complete_principals(struct tool *t)
+{
+    const struct flag_value *v =
+        flag_list(&t->flags, flag_given(&t->flags, "list") ? "principal" : "allow-principal");
+
+    for (int i = max(v->n - t->flags.n_rest, 0); i < v->n; i++)
+        if (!strchr(v->list[i], ':'))
+            v->list[i] = arena_printf(&t->arena, "User:%s", v->list[i]);
+}
+
+/* Returns true for `weir acls remove USER...` without any flag that selects ACLs. */
+static bool removes_all_of_users(const struct tool *t)
+{
+    static const char *const selecting[] = {"operation",      "allow-host", "deny-host",
+                                            "deny-principal", "cluster",    "resource-pattern-type"};
+
+    for (size_t i = 0; i < sizeof(selecting) / sizeof(selecting[0]); i++)
+        if (flag_given(&t->flags, selecting[i]))
+            return false;
+    return is_short_form(t, "remove") && flag_given(&t->flags, "allow-principal");
+}
+
 void cmd_acls(struct tool *t)
 {
     const char *pattern = flag_text(&t->flags, "resource-pattern-type");
@@ -438,6 +563,7 @@ void cmd_acls(struct tool *t)
     const bool adds = flag_given(&t->flags, "add");
     const bool lists = flag_given(&t->flags, "list");
 
+    complete_principals(t);
     if (!arguments_check(t) || !check_principal_format(t, "allow-principal") ||
         !check_principal_format(t, "deny-principal") || !check_principal_format(t, "principal"))
         return;
@@ -448,7 +574,8 @@ void cmd_acls(struct tool *t)
         return;
     }
     read_resource_flags(t, s);
-    if (!lists && s->resources.n == 0) {
+    s->is_all_of_users = s->resources.n == 0 && removes_all_of_users(t);
+    if (!lists && s->resources.n == 0 && !s->is_all_of_users) {
         tool_usage(t, "acls needs a resource: --topic, --group, --transactional-id or --cluster");
         return;
     }

@@ -28,3 +28,6 @@ bool configs_send_changes(struct tool *t, struct client_route route, int8_t type
 /* Runs `weir configs` for quotas and passwords: if --entity-type is users, clients or ips, runs the whole
  * command and returns true. Otherwise returns false, and the caller runs the command. */
 bool configs_handle_client_entities(struct tool *t);
+/* Adds the user's own quotas to the open row, as the list "quotas", and returns their number. If the cluster
+ * doesn't tell, prints the reason and returns 0, but the command goes on. */
+int quotas_print_of_user(struct tool *t, const char *user);

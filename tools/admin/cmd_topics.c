@@ -1,6 +1,7 @@
 /* `weir topics`: creates, lists, alters and deletes topics. cmd_topics_describe.c describes them. */
 #include "tools/admin/cmd_topics.h"
 #include "base/text/text.h"
+#include "base/text/units.h"
 #include "metadata/topic_name.h"
 #include "proto/schema/CreatePartitions.h"
 #include "proto/schema/CreateTopics.h"
@@ -14,12 +15,14 @@
 #include "tools/cli/short_form.h"
 #include "tools/client/doomed_records.h"
 #include "tools/client/topic_check.h"
+#include "tools/client/view_reader.h"
 #include <stdlib.h>
 
 /* clang-format off */
 const struct flag flags_topics[] = {
     {"create", 0, FLAG_BOOL, NULL, NULL, NULL, "create a topic"},
     {"list", 0, FLAG_BOOL, NULL, NULL, NULL, "list the names of all topics"},
+    {"sizes", 0, FLAG_BOOL, NULL, NULL, NULL, "with --list: also show each topic's bytes on the brokers' disks, for one replica and for all"},
     {"describe", 0, FLAG_BOOL, NULL, NULL, NULL, "show partitions, replicas and settings"},
     {"alter", 0, FLAG_BOOL, NULL, NULL, NULL, "add partitions, or change settings"},
     {"delete", 0, FLAG_BOOL, NULL, NULL, NULL, "delete topics with all their records"},
@@ -134,6 +137,74 @@ bool topics_find(struct tool *t, struct topics *out)
 
 /* ---- --list ---- */
 
+struct topic_size {
+    int n_partitions;
+    int64_t bytes;     /* of the largest replica of each partition */
+    int64_t all_bytes; /* of all replicas */
+    bool lacks_partition, lacks_replica;
+};
+
+static void add_partition_size(struct topic_size *size, const struct view_partition *p)
+{
+    int n_known = 0;
+
+    each (replica, *p) {
+        n_known += replica->size >= 0;
+        (void)__builtin_add_overflow(size->all_bytes, max(replica->size, 0), &size->all_bytes);
+    }
+    (void)__builtin_add_overflow(size->bytes, view_partition_size(p), &size->bytes);
+    size->n_partitions++;
+    size->lacks_partition |= n_known == 0;
+    size->lacks_replica |= n_known < p->n;
+}
+
+/* A sum that lacks a part is unknown in JSON and in plain text, so that no script takes it for the whole. */
+static void add_size_field(struct tool *t, const char *key, int64_t bytes, bool lacks_part)
+{
+    row_optional(&t->rows, key, !lacks_part, bytes);
+    if (screen_is_terminal(t) && (!lacks_part || bytes > 0))
+        row_label(&t->rows, key, "%s%s", lacks_part ? "at least " : "", text_of_bytes(&t->arena, bytes));
+}
+
+static void topics_list_sizes(struct tool *t, const struct topics *topics)
+{
+    static const struct column columns[] = {
+        COLUMN("TOPIC", "{topic}"),
+        COLUMN("PARTITIONS", "{partitions}"),
+        COLUMN("SIZE", "{bytes|unknown}"),
+        COLUMN("ALL-REPLICAS", "{bytesOfAllReplicas|unknown}"),
+        {0},
+    };
+    static const struct layout layout = {.columns = columns};
+    struct topic_size *sizes = arena_array(&t->arena, *sizes, topics->n + 1);
+    struct view view;
+
+    if (!view_read_replicas(t, &view))
+        return;
+    view_read_dirs(t, &view);
+    if (view.forbidden) {
+        tool_fail(t, "the sizes can't be read: this user lacks the right DESCRIBE on the cluster");
+        return;
+    }
+    for (const struct view_partition *p = view.partitions; p < view.partitions + view.n_partitions; p++) {
+        const struct slice *name =
+            bsearch(&p->topic, topics->names, (size_t)topics->n, sizeof(*name), slice_order);
+
+        if (name)
+            add_partition_size(&sizes[name - topics->names], p);
+    }
+    rows_begin(&t->rows, NULL, &layout);
+    for (int i = 0; i < topics->n; i++) {
+        row_begin(&t->rows, NULL);
+        row_text(&t->rows, "topic", topics->names[i]);
+        row_int(&t->rows, "partitions", sizes[i].n_partitions);
+        add_size_field(t, "bytes", sizes[i].bytes, sizes[i].lacks_partition);
+        add_size_field(t, "bytesOfAllReplicas", sizes[i].all_bytes, sizes[i].lacks_replica);
+        row_end(&t->rows);
+    }
+    rows_end(&t->rows);
+}
+
 static void topics_list(struct tool *t)
 {
     const struct layout layout = {.line = "{}\n", .empty = t->as_script ? "\n" : NULL};
@@ -141,6 +212,10 @@ static void topics_list(struct tool *t)
 
     if (!topics_find(t, &topics))
         return;
+    if (flag_given(&t->flags, "sizes")) {
+        topics_list_sizes(t, &topics);
+        return;
+    }
     rows_begin(&t->rows, NULL, &layout);
     for (int i = 0; i < topics.n; i++)
         row_text(&t->rows, NULL, topics.names[i]);
@@ -537,6 +612,7 @@ static const struct {
     {"if-exists", DESCRIBE | ALTER | DELETE},
     {"dry-run", CREATE | ALTER | DELETE},
     {"topic-id", DESCRIBE},
+    {"sizes", LIST},
     {"exclude-internal", LIST | DESCRIBE},
     {"under-replicated-partitions", DESCRIBE},
     {"unavailable-partitions", DESCRIBE},

@@ -24,6 +24,7 @@ const struct flag flags_backup[] = {
     FLAG_YES,
     {"bootstrap-server", 'b', FLAG_TEXT, "HOST:PORT,...", NULL, NULL, "ask these brokers for bucket.url and the cluster's id; the environment variable WEIR_BOOTSTRAP_SERVERS sets the default"},
     {"command-config", 'c', FLAG_TEXT, "FILE", NULL, NULL, "a file with settings of the client, such as TLS and SASL; WEIR_COMMAND_CONFIG sets the default"},
+    FLAG_PROFILE,
     FLAGS_TOOL,
     {0},
 };

@@ -69,6 +69,25 @@ void screen_print_wrapped(struct tool *t, const char *text)
     text_print_wrapped(text, 0, screen_width(t), rows_text_buffer(&t->rows));
 }
 
+/* Whoever works with several clusters should see which of them is about to change. */
+static void print_cluster(struct tool *t)
+{
+    const char *chosen = t->profile ? flag_text(&t->flags, "bootstrap-server") : NULL;
+
+    if (!t->find_cluster_id) { /* without a session, as for a schema registry */
+        if (t->profile)
+            bytes_printf(&t->out, "Profile: %s\n", t->profile);
+        return;
+    }
+
+    const char *id = t->find_cluster_id(t);
+
+    bytes_printf(&t->out, "Cluster: ");
+    if (chosen && strcmp(chosen, t->options.bootstrap) == 0) /* A file or a flag may have named others. */
+        bytes_printf(&t->out, "profile %s, ", t->profile);
+    bytes_printf(&t->out, "%s, id %s\n", t->options.bootstrap, id ?: "unknown");
+}
+
 /* Shows the text, and asks whether to go on. Returns false if nobody can answer. */
 static bool ask_at_terminal(struct tool *t, const char *text, bool *agreed)
 {
@@ -78,7 +97,9 @@ static bool ask_at_terminal(struct tool *t, const char *text, bool *agreed)
         tool_warn(t, "%s", text);
         return false;
     }
-    bytes_printf(&t->out, "%s\nGo on? [y/N] ", text);
+    bytes_printf(&t->out, "%s\n", text);
+    print_cluster(t);
+    bytes_printf(&t->out, "Go on? [y/N] ");
     tool_flush(t);
     if (!t->world->read_line(t->world->arg, line, sizeof(line))) {
         bytes_printf(&t->out, "\n");

@@ -32,11 +32,42 @@ static const struct form {
     {"consumer-groups", "validate-regex", "validate-regex", "REGEX", NULL},
     GROUP_FORMS("share-groups"),
     GROUP_FORMS("streams-groups"),
+    {"users", "list", NULL, NULL, NULL},
+    {"users", "describe", "user", "USER", NULL},
+    {"users", "create", "user", "USER", NULL},
+    {"users", "set-password", "user", "USER", NULL},
+    {"users", "delete", "user", "USER", NULL},
+    {"acls", "list", "principal", "[USER...]", NULL},
+    {"acls", "add", "allow-principal", "USER...", NULL},
+    {"acls", "remove", "allow-principal", "USER...", NULL},
+    {"quotas", "list", "user", "[USER]", NULL},
+    {"quotas", "set", "user", "USER QUOTA=VALUE...", NULL},
+    {"quotas", "delete", "user", "USER [QUOTA...]", NULL},
+    {"profiles", "list", NULL, NULL, NULL},
+    {"profiles", "add", "name", "NAME", NULL},
+    {"profiles", "remove", "name", "NAME", NULL},
     {0},
     /* clang-format on */
 };
 
 #define DEFAULT_ACTION "list"
+
+/* Other words that people guess. A word that is no action of the command stands for the first of these actions
+ * that the command has. */
+static const struct {
+    const char *word, *actions[2];
+} synonyms[] = {
+    {"add", {"create", "set"}},
+    {"create", {"add", "set"}},
+    {"set", {"alter", "set-password"}},
+    {"alter", {"set", "set-password"}},
+    {"passwd", {"set-password"}},
+    {"delete", {"remove"}},
+    {"remove", {"delete"}},
+    {"show", {"describe", "list"}},
+    {"describe", {"list"}},
+    {"ls", {"list"}},
+};
 
 /* Returns the command's next form after `after`, or its first form if `after` is NULL. Returns NULL at the
  * end. */
@@ -54,6 +85,16 @@ static const struct form *find_form_by_action(const char *command, const char *w
         if (form->action && strcmp(form->action, word) == 0)
             return form;
     return NULL;
+}
+
+static const struct form *find_form_by_word(const char *command, const char *word)
+{
+    const struct form *form = find_form_by_action(command, word);
+
+    for (size_t i = 0; i < sizeof(synonyms) / sizeof(synonyms[0]); i++)
+        for (int k = 0; !form && k < 2 && strcmp(synonyms[i].word, word) == 0; k++)
+            form = find_form_by_action(command, synonyms[i].actions[k] ?: "");
+    return form;
 }
 
 /* Returns true if the form's action stands for a flag without a value, such as --list. That isn't so if the
@@ -75,7 +116,7 @@ bool short_form_exists(const char *command)
  * user has named a topic or group, the action is missing, and the result is NULL. */
 static const struct form *take_action(struct flags *f, const char *command)
 {
-    const struct form *form = f->n_rest ? find_form_by_action(command, f->rest[0]) : NULL;
+    const struct form *form = f->n_rest ? find_form_by_word(command, f->rest[0]) : NULL;
     bool has_name = f->n_rest > 0;
 
     if (form) {
@@ -88,7 +129,11 @@ static const struct form *take_action(struct flags *f, const char *command)
             return form;
         has_name |= form->name_flag && flag_given(f, form->name_flag);
     }
-    return has_name ? NULL : find_form_by_action(command, DEFAULT_ACTION);
+    form = find_form_by_action(command, DEFAULT_ACTION);
+
+    const bool narrows_list = f->n_rest == 0 && form->name_flag && flag_given(f, form->name_flag);
+
+    return has_name && !narrows_list ? NULL : form;
 }
 
 static bool reject_unknown_action(const char *command, const char *word, struct arena *a, struct bytes *why)
@@ -185,7 +230,7 @@ static void add_help_row(const char *command, const struct form *form, struct ta
 {
     const char *name = prefixed_or_empty(a, " ", form->name);
 
-    if (form == find_form_by_action(command, DEFAULT_ACTION))
+    if (form == find_form_by_action(command, DEFAULT_ACTION) && !form->name)
         table_cell(out, arena_printf(a, "  weir %s [%s]", command, form->action));
     else
         table_cell(out,

@@ -323,9 +323,6 @@ FILE *tool_file_create(const char *path)
     return fd < 0 ? NULL : fdopen(fd, "w");
 }
 
-/* The flags that say how to reach the cluster. The environment may give their defaults. */
-static const char *const CONNECTION_FLAGS[] = {"bootstrap-server", "command-config", NULL};
-
 const char *shell_quote(struct arena *a, const char *text)
 {
     char *rest = arena_str(a, SLICE(text));
@@ -341,28 +338,36 @@ static const char *shell_word(struct arena *a, const char *text)
     return slice_is_shell_word(SLICE(text)) ? text : shell_quote(a, text);
 }
 
+/* Returns true if the user has typed the flag. A flag that a profile has set is given too, but not typed. */
+static bool is_typed(const struct flags *f, const char *name)
+{
+    return flag_is_defined(f, name) && flag_list(f, name)->times > 0;
+}
+
 const char *tool_connection_flags(struct tool *t, struct arena *a)
 {
+    static const char *const names[] = {"profile", "bootstrap-server", "command-config", NULL};
     const char *text = "";
 
-    for (const char *const *name = CONNECTION_FLAGS; *name; name++)
-        if (flag_given(&t->flags, *name))
+    for (const char *const *name = names; *name; name++)
+        if (is_typed(&t->flags, *name))
             text = arena_printf(a, "%s --%s %s", text, *name, shell_word(a, flag_text(&t->flags, *name)));
     return text;
 }
 
 void tool_exec(struct tool *t, const char *program, const char *command)
 {
+    static const char *const names[] = {"bootstrap-server", "command-config", NULL};
     /* There is room for the program, the command, the two connection flags and the closing NULL. */
     char **argv = arena_array(&t->arena, char *, t->argc + 5);
     int n = 0;
 
     argv[n++] = arena_str(&t->arena, SLICE(program));
     argv[n++] = arena_str(&t->arena, SLICE(command));
-    /* Defaults, which may come from the environment, are passed as flags, so that the program needn't know
-     * them. */
-    for (const char *const *name = CONNECTION_FLAGS; *name; name++)
-        if (flag_is_defined(&t->flags, *name) && !flag_given(&t->flags, *name) && flag_text(&t->flags, *name))
+    /* Values that come from a profile or from the environment are passed as flags, so that the program needn't
+     * know those sources. */
+    for (const char *const *name = names; *name; name++)
+        if (flag_is_defined(&t->flags, *name) && !is_typed(&t->flags, *name) && flag_text(&t->flags, *name))
             argv[n++] = arena_printf(&t->arena, "--%s=%s", *name, flag_text(&t->flags, *name));
     for (int i = 0; i < t->argc; i++)
         argv[n++] = t->argv[i];

@@ -28,6 +28,9 @@ struct tool_world {
     int (*terminal_columns)(void *arg); /* the terminal's width; 0 if stdout isn't a terminal */
     /* Reads a line from the user. Returns false if stdin isn't a terminal. */
     bool (*read_line)(void *arg, char *to, size_t size);
+    /* Prints the prompt, and reads a line that the terminal doesn't show. Returns false if stdin isn't a
+     * terminal. */
+    bool (*read_password)(const char *prompt, char *to, size_t size);
     void (*hand_down_pipes)(void); /* see pipe_hand_down_copies() */
     /* Replaces this process by another program from the same directory. Returns only if that fails. */
     void (*exec)(void *arg, const char *program, char **argv);
@@ -73,6 +76,9 @@ struct tool {
     int timeout_ms; /* the timeout of a request, and of all its retries together; 0 means a minute */
     /* Called after the command, to close its session; may be NULL. */
     void (*cleanup)(struct tool *t);
+    /* Asks for the id of the session's cluster, and returns it or NULL. Is NULL itself without a session. */
+    const char *(*find_cluster_id)(struct tool *t);
+    const char *profile; /* the name of the profile in use (profile.h); NULL if there is none */
     struct pattern *patterns;
     struct session *session; /* see client/session.h */
 };
@@ -98,11 +104,15 @@ void tool_write_terminal_codes(struct tool *t, struct slice sequences);
     {"json", 0, FLAG_BOOL, NULL, NULL, NULL, "print JSON"},                                                    \
     {"help", 'h', FLAG_BOOL, NULL, NULL, NULL, "print this text"}
 #define FLAGS_TOOL FLAGS_OUTPUT, {"version", 0, FLAG_BOOL, NULL, NULL, NULL, "print the version of weir"}
+#define FLAG_PROFILE                                                                                           \
+    {"profile", 0, FLAG_TEXT, "NAME", NULL, NULL,                                                              \
+     "connect with the address and the settings that `weir profiles` has saved; WEIR_PROFILE sets the default"}
 #define FLAGS_CONNECTION                                                                                       \
     {"bootstrap-server", 'b', FLAG_TEXT, "HOST:PORT,...", "localhost:9092", NULL,                              \
      "one or more brokers of the cluster; the environment variable WEIR_BOOTSTRAP_SERVERS sets the default"},  \
     {"command-config", 'c', FLAG_TEXT, "FILE", NULL, NULL,                                                     \
-     "a file with settings of the client, such as TLS and SASL; WEIR_COMMAND_CONFIG sets the default"}
+     "a file with settings of the client, such as TLS and SASL; WEIR_COMMAND_CONFIG sets the default"},        \
+    FLAG_PROFILE
 #define FLAGS_CLIENT FLAGS_CONNECTION, FLAGS_TOOL
 #define FLAG_REGISTRY                                                                                          \
     {"schema-registry", 0, FLAG_TEXT, "URL", NULL, NULL,                                                       \
@@ -117,8 +127,8 @@ void tool_write_terminal_codes(struct tool *t, struct slice sequences);
 
 /* Returns the text in single quotes, as one word for a shell. */
 const char *shell_quote(struct arena *a, const char *text);
-/* Returns --bootstrap-server and --command-config as the user gave them, each after a blank. The text is for
- * appending to a command that is printed for the user to run. */
+/* Returns --bootstrap-server, --command-config and --profile as the user gave them, each after a blank. The
+ * text is for appending to a command that is printed for the user to run. */
 const char *tool_connection_flags(struct tool *t, struct arena *a);
 /* Sets t->options from --command-config, and from the flag named `servers`, which has the addresses. If
  * t->client_settings isn't empty, those settings are used in place of the --command-config file. Returns

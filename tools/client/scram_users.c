@@ -3,19 +3,15 @@
 #include "metadata/record.h"
 #include "proto/records/UserScramCredentialRecord.h"
 #include "proto/schema/AlterUserScramCredentials.h"
-#include "proto/schema/DescribeUserScramCredentials.h"
 #include "tools/cli/settings.h"
 #include "tools/client/session.h"
 #include <stdlib.h>
 
-enum {
-    ITERATIONS = 4096, /* the default, and also the least that Kafka accepts */
-    SALT_BYTES = 20,
-};
+enum { SALT_BYTES = 20 };
 
 static const char *const names[] = {[SCRAM_SHA_256] = "SCRAM-SHA-256", [SCRAM_SHA_512] = "SCRAM-SHA-512"};
 
-static int8_t parse_scram_mechanism(struct tool *t, const char *name)
+int8_t scram_users_parse_mechanism(struct tool *t, const char *name)
 {
     for (int8_t m = SCRAM_SHA_256; m <= SCRAM_SHA_512; m++)
         if (strcmp(name, names[m]) == 0)
@@ -64,19 +60,20 @@ static bool expand_password(struct tool *t, struct slice *password)
 
 /* Reads a credential from a list such as "iterations=8192,password=SECRET". The password is salted and hashed
  * here, so that it is never sent to the cluster. The list may also give the salt, or the salted password
- * itself. Returns false after printing an error. */
-static bool password_read(struct tool *t, const char *mechanism, const char *list, struct arena *a,
-                          struct salted_password *out)
+ * itself. Unless `given` is a null slice, it replaces the list's password. Returns false after printing an
+ * error. */
+static bool password_read(struct tool *t, const char *mechanism, const char *list, struct slice given,
+                          struct arena *a, struct salted_password *out)
 {
     enum digest d = strcmp(mechanism, names[SCRAM_SHA_512]) == 0 ? DIGEST_SHA512 : DIGEST_SHA256;
-    struct slice password = find_list_value(list, "password");
+    struct slice password = given.p ? given : find_list_value(list, "password");
     const struct slice iterations = find_list_value(list, "iterations");
     const struct slice salt = find_list_value(list, "salt");
     const struct slice salted = find_list_value(list, "saltedpassword");
 
-    if (password.p && !expand_password(t, &password))
+    if (!given.p && password.p && !expand_password(t, &password))
         return false;
-    out->iterations = iterations.p ? atoi((char *)iterations.p) : ITERATIONS;
+    out->iterations = iterations.p ? atoi((char *)iterations.p) : SCRAM_USERS_ITERATIONS;
     if (salt.p) {
         out->salt = base64_read(a, salt);
     } else {
@@ -87,9 +84,10 @@ static bool password_read(struct tool *t, const char *mechanism, const char *lis
         out->password = base64_read(a, salted);
     else
         out->password = slice_of(arena_alloc(a, DIGEST_MAX), digest_len(d));
-    if (out->iterations < ITERATIONS || !out->salt.p || !out->password.p || (!salted.p && !password.len)) {
+    if (out->iterations < SCRAM_USERS_ITERATIONS || !out->salt.p || !out->password.p ||
+        (!salted.p && !password.len)) {
         tool_usage(t, "%s needs [password=SECRET], and iterations= must be at least %d", mechanism,
-                   ITERATIONS);
+                   SCRAM_USERS_ITERATIONS);
         return false;
     }
     if (!salted.p)
@@ -97,13 +95,13 @@ static bool password_read(struct tool *t, const char *mechanism, const char *lis
     return true;
 }
 
-static void credential_make(struct tool *t, const struct property *p,
+static void credential_make(struct tool *t, const struct property *p, struct slice password,
                             struct AlterUserScramCredentialsRequest_ScramCredentialUpsertion *out)
 {
     struct salted_password s;
 
-    out->mechanism = parse_scram_mechanism(t, p->name);
-    if (t->ended || !password_read(t, p->name, p->value, session_arena(t), &s))
+    out->mechanism = scram_users_parse_mechanism(t, p->name);
+    if (t->ended || !password_read(t, p->name, p->value, password, session_arena(t), &s))
         return;
     out->iterations = s.iterations;
     out->salt = s.salt;
@@ -127,8 +125,8 @@ static bool user_parse(struct tool *t, const char *text, struct UserScramCredent
     if (t->ended)
         return false;
     out->name = find_list_value(p.v[0].value, "name");
-    out->mechanism = parse_scram_mechanism(t, p.v[0].name);
-    if (t->ended || !password_read(t, p.v[0].name, p.v[0].value, &t->arena, &s))
+    out->mechanism = scram_users_parse_mechanism(t, p.v[0].name);
+    if (t->ended || !password_read(t, p.v[0].name, p.v[0].value, SLICE_NULL, &t->arena, &s))
         return false;
     const enum digest d = out->mechanism == SCRAM_SHA_512 ? DIGEST_SHA512 : DIGEST_SHA256;
     scram_keys_make(d, s.password, keys, keys + DIGEST_MAX);
@@ -149,11 +147,9 @@ bool scram_users_parse(struct tool *t, const struct flag_value *list, struct ini
     return !t->ended;
 }
 
-void scram_users_alter(struct tool *t, const char *user, const struct properties *add,
-                       const struct properties *remove)
+bool scram_users_change(struct tool *t, const char *user, const struct properties *add,
+                        const struct properties *remove, struct slice password)
 {
-    if (!session_begin(t))
-        return;
     struct AlterUserScramCredentialsRequest *in = session_request(t, API_AlterUserScramCredentials);
     PROTO_ARRAY_NEW(session_arena(t), AlterUserScramCredentialsRequest_ScramCredentialUpsertion,
                     in->upsertions, add->n);
@@ -161,23 +157,29 @@ void scram_users_alter(struct tool *t, const char *user, const struct properties
                     remove->n);
     for (int i = 0; i < add->n && !t->ended; i++) {
         in->upsertions.v[i].name = SLICE(user);
-        credential_make(t, &add->v[i], &in->upsertions.v[i]);
+        credential_make(t, &add->v[i], password, &in->upsertions.v[i]);
     }
     for (int i = 0; i < remove->n && !t->ended; i++) {
         in->deletions.v[i].name = SLICE(user);
-        in->deletions.v[i].mechanism = parse_scram_mechanism(t, remove->v[i].name);
+        in->deletions.v[i].mechanism = scram_users_parse_mechanism(t, remove->v[i].name);
     }
     if (t->ended)
-        return;
+        return false;
     const struct AlterUserScramCredentialsResponse *out =
         session_send(t, session_controller_route(t), API_AlterUserScramCredentials, in);
     if (!out)
-        return;
+        return false;
     each (result, out->results)
         if (result->error_code && !t->ended)
             tool_fail(t, "nothing was changed: %s",
                       tool_error_text(t, result->error_code, result->error_message));
-    if (t->ended)
+    return !t->ended;
+}
+
+void scram_users_alter(struct tool *t, const char *user, const struct properties *add,
+                       const struct properties *remove)
+{
+    if (!session_begin(t) || !scram_users_change(t, user, add, remove, SLICE_NULL))
         return;
     row_begin(&t->rows, NULL);
     row_str(&t->rows, "entityType", "users");
@@ -187,29 +189,31 @@ void scram_users_alter(struct tool *t, const char *user, const struct properties
     row_end(&t->rows);
 }
 
-static void print_credentials(
-    struct rows *r,
-    const struct DescribeUserScramCredentialsResponse_DescribeUserScramCredentialsResult *user)
+const char *scram_users_mechanism(
+    const struct DescribeUserScramCredentialsResponse_CredentialInfo *credential)
 {
-    row_begin(r, NULL);
-    row_text(r, "user", user->user);
-    row_print(r, "SCRAM credential configs for user-principal '{user}' are ");
-    rows_begin(r, "credentials", NULL);
-    for (int i = 0; i < user->credential_infos.n; i++) {
-        const bool is_sha_512 = user->credential_infos.v[i].mechanism == SCRAM_SHA_512;
+    return names[credential->mechanism == SCRAM_SHA_512 ? SCRAM_SHA_512 : SCRAM_SHA_256];
+}
 
+void scram_users_add_fields(struct rows *r, const scram_user *user, bool prints)
+{
+    row_text(r, "user", user->user);
+    if (prints)
+        row_print(r, "SCRAM credential configs for user-principal '{user}' are ");
+    rows_begin(r, "credentials", NULL);
+    each (credential, user->credential_infos) {
         row_begin(r, NULL);
-        row_str(r, "mechanism", names[is_sha_512 ? SCRAM_SHA_512 : SCRAM_SHA_256]);
-        row_int(r, "iterations", user->credential_infos.v[i].iterations);
-        row_print(r, i ? ", {mechanism}=iterations={iterations}" : "{mechanism}=iterations={iterations}");
+        row_str(r, "mechanism", scram_users_mechanism(credential));
+        row_int(r, "iterations", credential->iterations);
+        row_label(r, "comma", "%s", credential == user->credential_infos.v ? "" : ", ");
+        if (prints)
+            row_print(r, "{comma}{mechanism}=iterations={iterations}");
         row_end(r);
     }
     rows_end(r);
-    row_print(r, "\n");
-    row_end(r);
 }
 
-void scram_users_describe(struct tool *t, const char *user)
+const struct DescribeUserScramCredentialsResponse *scram_users_read(struct tool *t, const char *user)
 {
     struct DescribeUserScramCredentialsRequest *in = session_request(t, API_DescribeUserScramCredentials);
 
@@ -221,11 +225,23 @@ void scram_users_describe(struct tool *t, const char *user)
     if (out && out->error_code)
         tool_fail(t, "the SCRAM credentials can't be read: %s",
                   tool_error_text(t, out->error_code, out->error_message));
-    if (!out || t->ended)
+    return t->ended ? NULL : out;
+}
+
+void scram_users_describe(struct tool *t, const char *user)
+{
+    const struct DescribeUserScramCredentialsResponse *out = scram_users_read(t, user);
+
+    if (!out)
         return;
     rows_begin(&t->rows, NULL, NULL);
-    each (result, out->results)
-        if (result->credential_infos.n > 0)
-            print_credentials(&t->rows, result);
+    each (result, out->results) {
+        if (result->credential_infos.n == 0)
+            continue;
+        row_begin(&t->rows, NULL);
+        scram_users_add_fields(&t->rows, result, true);
+        row_print(&t->rows, "\n");
+        row_end(&t->rows);
+    }
     rows_end(&t->rows);
 }

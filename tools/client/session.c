@@ -8,6 +8,7 @@
 
 enum { CONTROLLER_ENDPOINTS = 2 }; /* DescribeCluster's endpoint type that asks for controllers */
 enum { RETRY_MS = 50 };
+enum { CLUSTER_ID_TIMEOUT_S = 5 }; /* a question shouldn't wait long for a cluster that is down */
 
 struct queued_call {
     struct client_call call;
@@ -235,6 +236,24 @@ static void close_session(struct tool *t)
     loop_post(t->net, &s->msg, close_client_on_loop);
 }
 
+/* Any user may ask for the id. */
+static const char *find_cluster_id(struct tool *t)
+{
+    struct DescribeClusterRequest *in = session_request(t, API_DescribeCluster);
+
+    if (t->to_controllers)
+        in->endpoint_type = CONTROLLER_ENDPOINTS;
+
+    struct client_call *call = session_queue_call(t, client_any(), API_DescribeCluster, in);
+
+    call->timeout_ns = CLUSTER_ID_TIMEOUT_S * NS_PER_S;
+    session_wait(t);
+
+    const struct DescribeClusterResponse *out = call->err ? NULL : call->out;
+
+    return out && out->cluster_id.len > 0 ? arena_str(&t->arena, out->cluster_id) : NULL;
+}
+
 bool session_open(struct tool *t)
 {
     struct session *s = arena_alloc(&t->arena, sizeof(*s));
@@ -249,6 +268,7 @@ bool session_open(struct tool *t)
     t->options.ready_arg = s;
     t->session = s;
     t->cleanup = close_session;
+    t->find_cluster_id = find_cluster_id;
     run_on_loop(s, create_client_on_loop);
     return s->err == E_OK;
 }

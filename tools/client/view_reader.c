@@ -346,7 +346,7 @@ static bool is_a_topic_hidden(struct tool *t, const struct view *v,
 }
 
 /* Asks all running brokers at once for their log directories, and adds those to the view. */
-static void dirs_read(struct tool *t, struct view *v)
+void view_read_dirs(struct tool *t, struct view *v)
 {
     struct client_call **calls = arena_array(session_arena(t), struct client_call *, v->n_brokers + 1);
 
@@ -561,7 +561,7 @@ static void programs_read(struct tool *t, struct view *v, bool with_dirs)
         if (!v->brokers[i].fenced)
             calls[i] = view_queue_versions(t, client_node(v->brokers[i].id));
     if (with_dirs)
-        dirs_read(t, v);
+        view_read_dirs(t, v);
     session_wait(t);
     for (int i = 0; i < v->n_brokers; i++)
         v->brokers[i].program = view_program_of(calls[i]);
@@ -584,7 +584,7 @@ bool view_read(struct tool *t, struct view *v)
     if (!view_read_replicas(t, v) ||
         !check_reassignments_response(t, tool_response_or_fail(t, moves_read(t, client_any(), v))))
         return false;
-    dirs_read(t, v);
+    view_read_dirs(t, v);
     for (struct view_broker *b = v->brokers; b < v->brokers + v->n_brokers; b++)
         for (int i = 0; i < b->n_dirs; i++)
             b->dirs[i].cordoned |= ids_has(view_leaving_brokers(v), b->id);

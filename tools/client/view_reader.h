@@ -31,6 +31,9 @@ bool view_read_all(struct tool *t, struct view *out);
  * watches nodes restart. Returns NULL, or the reason for the failure. A failure doesn't end the command. */
 const char *view_poll(struct tool *t, struct client_route from, struct view *out);
 
+/* After view_read_replicas(): adds the brokers' directories, and the sizes of the replicas. */
+void view_read_dirs(struct tool *t, struct view *v);
+
 /* Asks the cluster for the balancer's status, and returns a view (a description of the cluster) that has only
  * this status. If the request fails, the view has no status, and no error is printed. */
 struct view view_read_balancer(struct tool *t);

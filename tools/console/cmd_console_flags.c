@@ -37,6 +37,7 @@ const struct flag flags_produce[] = {
     {"key-message", 0, FLAG_TEXT, "NAME", NULL, NULL, "the same for keys"},
     {"raw", 0, FLAG_BOOL, NULL, NULL, NULL, "don't look for the topic's schemas: write the lines as they are, as Kafka's script does"},
     FLAG_REGISTRY,
+    FLAG_PROFILE,
     FLAGS_TOOL,
     {0},
 };
@@ -70,6 +71,7 @@ const struct flag flags_consume[] = {
     {"decode", 0, FLAG_BOOL, NULL, NULL, NULL, "print records with a schema, Connect's envelopes and Java's integer keys as JSON; the default at a terminal"},
     {"raw", 0, FLAG_BOOL, NULL, NULL, NULL, "print the bytes even at a terminal, as Kafka's script does"},
     FLAG_REGISTRY,
+    FLAG_PROFILE,
     FLAGS_TOOL,
     {0},
 };
@@ -137,6 +139,7 @@ const struct flag flags_perf_produce[] = {
     {"transaction-duration-ms", 0, FLAG_NUMBER, "MS", "3000", NULL, "send in transactions, and commit each after this time"},
     {"warmup-records", 0, FLAG_NUMBER, "N", "0", NULL, "the number of first records to report separately"},
     {"reporting-interval", 0, FLAG_NUMBER, "MS", "5000", NULL, "the time between two lines of progress"},
+    FLAG_PROFILE,
     FLAGS_TOOL,
     {0},
 };
@@ -160,6 +163,7 @@ const struct flag flags_perf_consume[] = {
     {"consumer.config", 0, FLAG_TEXT, "FILE", NULL, NULL, "the older name of --command-config"},
     {"print-metrics", 0, FLAG_BOOL, NULL, NULL, "Use --json for the results", NULL},
     {"group", 0, FLAG_TEXT, "NAME", NULL, NULL, "the consumer group; without a group, all partitions are read"},
+    FLAG_PROFILE,
     FLAGS_TOOL,
     {0},
 };

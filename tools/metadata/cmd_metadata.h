@@ -12,6 +12,7 @@
     {"bootstrap-server", 'b', FLAG_TEXT, "HOST:PORT,...", NULL, NULL,                                          \
      "in place of PATH: a broker, which names the controllers; WEIR_BOOTSTRAP_SERVERS sets the default"},      \
     {"command-config", 0, FLAG_TEXT, "FILE", NULL, NULL, "settings of the client, as properties"},             \
+    FLAG_PROFILE,                                                                                              \
     FLAGS_TOOL
 /* clang-format on */
 

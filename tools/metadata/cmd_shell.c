@@ -76,20 +76,6 @@ static const char *join_arguments(struct tool *t, int from)
     return line;
 }
 
-/* If only WEIR_BOOTSTRAP_SERVERS says which metadata to read, adds its value as a flag, because weir-console
- * doesn't read that variable for this command. */
-static void pass_on_default_broker(struct tool *t)
-{
-    char **argv = arena_array(&t->arena, char *, t->argc + 1);
-
-    if (path_from_flags(t) || t->flags.n_rest > 0 || flag_given(&t->flags, "bootstrap-controller") ||
-        flag_given(&t->flags, "bootstrap-server") || !flag_text(&t->flags, "bootstrap-server"))
-        return;
-    t->argv = memcpy(argv, t->argv, (size_t)t->argc * sizeof(*argv));
-    t->argv[t->argc++] =
-        arena_printf(&t->arena, "--bootstrap-server=%s", flag_text(&t->flags, "bootstrap-server"));
-}
-
 void cmd_metadata_shell(struct tool *t)
 {
     const char *script = flag_text(&t->flags, "script");
@@ -98,7 +84,9 @@ void cmd_metadata_shell(struct tool *t)
     struct metadata_shell m;
 
     if (!has_command && !script) {
-        pass_on_default_broker(t);
+        /* weir-console would take the environment's broker for a flag, which contradicts another source. */
+        if (path_from_flags(t) || first_word > 0 || flag_given(&t->flags, "bootstrap-controller"))
+            flag_set_default(&t->flags, "bootstrap-server", NULL);
         tool_exec(t, "weir-console", "metadata-shell");
         return;
     }

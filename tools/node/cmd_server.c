@@ -7,6 +7,7 @@
 #include "log/dir/dir.h"
 #include "quorum/initial_features.h"
 #include "tools/cli/commands.h"
+#include "tools/cli/profile.h"
 #include "tools/cli/settings.h"
 #include "tools/client/scram_users.h"
 #include "tools/node/exit_with.h"
@@ -52,7 +53,8 @@ static void print_getting_started(struct server *s, unsigned port)
     const char *host = s->presets.host;
     const char *at = arena_printf(&t->arena, strchr(host, ':') ? "[%s]:%u" : "%s:%u", host, port);
     const char *to = client ? arena_printf(&t->arena, "%s --command-config %s", at, client) : at;
-    const bool has_other_default = t->world->env && t->world->env(t->world->arg, "WEIR_BOOTSTRAP_SERVERS");
+    const bool has_other_default = profile_of_environment(t) ||
+                                   (t->world->env && t->world->env(t->world->arg, "WEIR_BOOTSTRAP_SERVERS"));
     const bool is_default = !client && port == NODE_PORT && !has_other_default;
     const char *flags = is_default ? "" : arena_printf(&t->arena, " -b %s", to);
     const char *page = config_str(s->config, C_metrics_listener);
@@ -92,7 +94,7 @@ static void print_admin_hint(struct server *s)
     rows_printf(&s->tool->rows,
                 "Only clients that log in over TLS are let in. The user " SECURED_ADMIN
                 " connects with --command-config %s, or with " SECURED_LIBRDKAFKA_FILE " and " SECURED_CA_FILE
-                " beside it; `weir configs` adds users, `weir acls` says what they may do.\n",
+                " beside it; `weir users` adds users, `weir acls` says what they may do.\n",
                 s->presets.secured.client);
 }
 

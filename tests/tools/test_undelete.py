@@ -174,6 +174,29 @@ def shorten_kept_log(node, partition):
     os.truncate(segment, segment.stat().st_size // 2)
 
 
+def test_a_broker_that_returns_finds_its_log_in_any_directory(tmp_path):
+    """The only whole log is on a broker that is down, and in another log directory than the metadata has said."""
+    cluster = Cluster(tmp_path)
+    for node in cluster.nodes:
+        node.settings.append(f"log.dirs={node.data},{node.dir}/second")
+    cluster.start()
+    cluster.weir("topics", "--create", "--topic", "orders", "--replica-assignment", "1:2")
+    stored, short, whole = write(cluster, "orders", 100, [0]), cluster.node(1), cluster.node(2)
+    delete(cluster, "orders")
+    log, = until("the log is kept", lambda: list(whole.dir.glob("*/*.de1e*-delete")))
+    whole.kill()
+    log.rename(whole.dir / ("second" if log.parent == whole.data else "data") / log.name)
+    segment, = until("the log is kept", lambda: list(short.dir.glob("*/*.de1e*-delete/*.log")))
+    os.truncate(segment, 0)
+
+    with ThreadPoolExecutor() as pool:
+        command = pool.submit(short.weir, "topics undelete", "orders")
+        short.wait_for_output("orders-0 is undeleted")
+        whole.start()
+        command.result()
+    assert read(cluster, "orders") == stored
+
+
 def test_one_shortened_log_loses_nothing(orders):
     """The election compares the kept logs, so it doesn't matter that the old leader's log has lost its end."""
     leader = orders.node(clients.partitions(orders, "orders")[0].leader)

@@ -497,7 +497,8 @@ struct search {
     const struct image *image;
     struct arena arena;
     VECTOR(struct misplaced) misplaced;
-    struct checkpoint *rows; /* the checkpoint files, ROWS_KINDS for each log directory */
+    VECTOR(struct misplaced) kept; /* the kept logs of topics that are being undeleted; only where they are */
+    struct checkpoint *rows;       /* the checkpoint files, ROWS_KINDS for each log directory */
     /* The rest is about the log directory that is being searched. */
     int dir;
     int n_found;         /* the partitions that the metadata knows */
@@ -553,6 +554,19 @@ static void on_copy_found(void *arg, const char *name, enum log_dir_kind kind, s
         found_copies_add(store_for_partition(s, topic, index)->found_copies, s->dir, name);
 }
 
+/* Notes where a kept log is, if its topic is being undeleted. The broker was down when that began, so the
+ * controller could only guess the log directory. */
+static void note_kept_log(struct search *s, const struct kept_name *kept)
+{
+    const struct image_deleted_topic *deleted =
+        image_deleted_topic_by_prefix(s->image, slice_of(kept->topic_id, KEPT_ID_BYTES));
+    const struct image_topic *t = deleted ? deleted_topic_successor(s->image, deleted) : NULL;
+
+    if (t)
+        *vector_add(&s->arena, &s->kept) =
+            (struct misplaced){.topic = t, .index = kept->index, .dir = s->dir};
+}
+
 /* Gives a partition's directory to the store of its loop. A directory that isn't where the metadata says is
  * put off, because the search may still find the partition in the right place. */
 static void on_dir_found(void *arg, const char *name, enum log_dir_kind kind, struct slice topic,
@@ -561,8 +575,11 @@ static void on_dir_found(void *arg, const char *name, enum log_dir_kind kind, st
     struct search *s = arg;
     struct store *st = store_for_partition(s, topic, index);
     int64_t rows[ROWS_KINDS];
+    struct kept_name kept;
 
-    if (kind == LOG_DIR_DELETE && !kept_name_parse(name, &(struct kept_name){0})) /* see kept_logs.h */
+    if (kind == LOG_DIR_DELETE && kept_name_parse(name, &kept))
+        note_kept_log(s, &kept);
+    else if (kind == LOG_DIR_DELETE)
         log_removals_add_found(st->env, st->dirs[s->dir].log_dir, name);
     if (s->log_dirs->n == 1) /* with several log directories, the copies have a listing of their own */
         on_copy_found(s, name, kind, topic, index);
@@ -871,6 +888,9 @@ void log_dirs_find_partitions(struct log_dirs *all, struct node *node, const str
     each (misplaced, s.misplaced)
         if (misplaced->arriving)
             adopt_misplaced(&s, misplaced);
+    each (kept, s.kept)
+        store_place_at_kept_log(store_for_partition(&s, kept->topic->name, kept->index), kept->topic,
+                                kept->index, kept->dir);
     /* Otherwise, whatever is missing may be in the directory that can't be read, which was logged. */
     if (all_read)
         find_missing_dirs(&s);

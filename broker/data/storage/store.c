@@ -398,6 +398,17 @@ void store_place_new(struct store *st, const struct image_topic *topic, int32_t 
         find_or_assign_dir(st, topic, index, true);
 }
 
+void store_place_at_kept_log(struct store *st, const struct image_topic *topic, int32_t index, int dir)
+{
+    const struct image_partition *ip = image_partition(topic, index);
+    const bool is_replica = ip && ids_has(partition_replicas(ip), st->owner->node->id);
+
+    if (!is_replica || store_find(st, topic->name, index) || store_dir_in_metadata(st, ip) == dir)
+        return;
+    stored_add_fresh(st, dir, topic->name, index);
+    report_directory_chosen(st->owner->node, partition_id_of(topic, index), st->dirs[dir].id);
+}
+
 void store_report_dir(struct store *st, const struct image_topic *topic, const struct image_partition *ip)
 {
     if (st->n_dirs == 1 || store_dir_in_metadata(st, ip) != DIR_NOT_NAMED)

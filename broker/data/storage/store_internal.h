@@ -218,6 +218,9 @@ int store_files_max(const struct store *st);
  * checkpoint file, or -1 where a file has none. Returns false if the store knows the partition already. */
 bool store_add_found(struct store *st, int dir, const char *name, const int64_t rows[ROWS_KINDS]);
 void store_add_unclaimed(struct store *st, int dir, struct slice name);
+/* Puts a replica of a topic that is being undeleted into log.dirs[dir], where its kept log is. Does nothing if
+ * the replica has files already, or if this broker has no such replica. */
+void store_place_at_kept_log(struct store *st, const struct image_topic *topic, int32_t index, int dir);
 /* Returns NULL if the store doesn't have the partition. */
 struct stored_partition *store_find(const struct store *st, struct slice topic, int32_t index);
 /* Like log_is_offline(), but also works for a partition that isn't loaded. */

@@ -1,10 +1,12 @@
 """The REST API behaves as Confluent documents it. No server of Confluent's was available, so these expectations are no recordings."""
 import base64
 import json
+import re
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from harness import ROOT
 from harness.node import Node
 from schemas.rest import Refused, Rest, compact, served
 
@@ -339,15 +341,51 @@ def test_an_import_overwrites_nothing(api):
 
 # ---- parameters and settings ----
 
-def test_a_parameter_without_effect_is_refused(api):
-    """So is a value that means nothing, and a parameter of another route. Nothing is changed then."""
-    api.put("/mode/s", mode="READWRITE")
-    for request in ["DELETE /mode?recursive=true", "DELETE /subjects/s?permanent=yes", "DELETE /subjects/s?permanently=true",
-                    "GET /schemas?ruleType=CEL", "GET /schemas/ids/1?findTags=*", "GET /schemas/ids/1?format=pretty", "GET /subjects?limit=ten",
-                    "GET /subjects?offset=-1", "GET /subjects/s/versions?subjectPrefix=t", "POST /subjects/s/versions?force=true"]:
-        assert api.call(*request.split(), json.dumps({"schema": THREE}) if "POST" in request else None) == Refused(400), request
+# Those of kafkajs's client, of Karapace's, of Python's, and of a client that is yet to be written.
+FOREIGN_PARAMETERS = "name=Money&includeSubjects=True&deleted_only=True&unheardOf=1&unheardOf&%ff=%"
+
+
+def test_every_route_ignores_the_parameters_that_it_doesnt_read(api, tmp_path_factory):
+    """These include the parameters of other routes. The route does what it does without them."""
+    table = (ROOT / "broker/services/registry/rest/routes.c").read_text()
+    routes = re.findall(r'ROUTE\("(\w+)", "([^"]+)"(.*?)\),\n', table, re.DOTALL)
+    names = dict(re.findall(r'\[P_(\w+)\] = \{"(\w+)"', (ROOT / "broker/services/registry/rest/parameters.c").read_text()))
+    twin = Rest(Node(tmp_path_factory.mktemp("twin")).with_registry().start())
+    assert [twin.register("s", ONE), twin.register("s", TWO)] == [1, 2] and len(routes) > 30
+    for method, route, row in sorted(routes, key=lambda route: route[0] == "DELETE"):
+        read = re.findall(r"P\((\w+)", row) + ["OFFSET", "LIMIT"] * ("PAGE" in row)
+        query = "&".join([FOREIGN_PARAMETERS, *(f"{name}=true" for key, name in names.items() if key not in read)])
+        path = route.format(subject="s", version=1, id=1, guid=served(ONE)["guid"], namespace="-", topic="t")
+        body = None if method == "GET" else json.dumps({"schema": THREE, "compatibility": "FULL", "mode": "READWRITE"})
+        expected = (api if route == "/v1/metadata/id" else twin).call(method, path, body)
+        assert api.call(method, f"{path}?{query}", body) == expected != Refused(400), (method, path)
+    twin.node.stop()
+
+
+def test_an_odd_value_means_the_default(api):
+    """So a deletion is permanent only with the very word `true`."""
+    for path in ["/schemas/ids/1?format=pretty", "/schemas/ids/1?referenceFormat=qualified", "/subjects?limit=-5&offset=-1", "/subjects?deletedOnly=1"]:
+        assert api.get(path) == api.get(path.split("?")[0]), path
+    assert api.register("s", INCOMPATIBLE, "?force=true") == Refused(409)
+    assert api.delete("/subjects/s?permanent=yes") == api.get("/subjects/s/versions?deleted=true") == [1, 2]
+
+
+def test_unknown_members_of_a_body_are_ignored(api):
+    """A client may send back what it has fetched, from this registry or a newer one."""
+    assert api.register("o", OUTER, references=[TO_FIRST_OF_S[0] | {"schema": ONE}], createTs=5, schemaTags=[{"tags": ["A"]}], unheardOf=1) == 3
+    assert api.put("/config", **{"compatibility": "FULL"} | api.get("/config"), unheardOf=True) == {"compatibility": "FULL"}
+    assert api.get("/config") == {"compatibilityLevel": "FULL"}
+    assert api.put("/mode", mode="READONLY", unheardOf=True) == {"mode": "READONLY"}
+
+
+def test_a_parameter_is_refused_if_the_response_would_mislead(api):
+    """Confluent's registry reads each of these. Nothing is changed then."""
+    api.put("/mode", mode="READONLY")
+    for request in ["DELETE /mode?recursive=true", "GET /schemas?ruleType=CEL", "GET /schemas/ids/1?findTags=*",
+                    "GET /subjects/s/versions/1?findTags=PII", "GET /subjects?limit=ten"]:
+        assert api.call(*request.split()) == Refused(400), request
         assert request.split("?")[1].split("=")[0] in api.message
-    check_gets(api, {"/subjects/s/versions": [1, 2], "/mode/s": {"mode": "READWRITE"}})
+    assert api.get("/mode") == {"mode": "READONLY"}
 
 
 def test_the_defaults_of_clients_are_accepted(api):
@@ -371,7 +409,7 @@ def test_parameters_take_effect(api):
     api.delete("/subjects/o")
     api.delete("/subjects/s/versions/2")
     check_gets(api, {"/schemas/ids/1?fetchMaxId=true": served(ONE, maxId=4), "/subjects/s/versions/1/referencedby": [],
-                     "/subjects/s/versions/1/referencedby?deleted=true": [3], "/subjects?deleted_only=True": ["o"],
+                     "/subjects/s/versions/1/referencedby?deleted=true": [3], "/subjects?deletedOnly=True": ["o"],
                      "/subjects/s/versions?deleted=true&deletedAsNegative=true": [1, -2, 3], "/contexts?offset=1": []})
 
 
@@ -396,10 +434,10 @@ def test_what_weir_lacks_is_refused_by_name(api):
     assert api.get("/subjects?subjectPrefix=:.test:") == Refused(42208) and "contexts" in api.message
     assert api.get("/contexts/.test/subjects") == Refused(404) and "contexts" in api.message
     assert api.get("/exporters") == api.call("POST", "/exporters", '{"name":"e"}') == Refused(404) and "exporters" in api.message
-    for name, value in {"schemaTagsToAdd": [{"tags": ["PII"]}], "propagateSchemaTags": True, "ruleset": {"enableAt": "ALL"}}.items():
+    for name, value in {"schemaTagsToAdd": [{"tags": ["PII"]}], "propagateSchemaTags": True, "schemaTagsToRemove": [{"tags": ["PII"]}]}.items():
         assert api.register("s", THREE, **{name: value}) == Refused(42201) and name in api.message
     for name, value in {"alias": "t", "validateFields": True, "validateRules": True, "compatibilityPolicy": "LENIENT", "normalize": "yes",
-                        "validateNewSchemas": 0, "defaultRuleSet": [], "unheardOf": False}.items():
+                        "validateNewSchemas": 0, "defaultRuleSet": []}.items():
         assert api.put("/config/s", compatibility="NONE", **{name: value}) == Refused(42205) and name in api.message
     check_gets(api, {"/subjects/s/versions": [1, 2], "/config/s": Refused(40408)})
 

@@ -162,6 +162,14 @@ def test_a_repeated_import_reports_what_differs_and_deletes_nothing(node, source
             "/config/fixed": "NONE", "/mode/fixed": "READONLY", "/subjects/gone/versions/1": "present", "/subjects/hidden/versions/1": "soft-deleted"}
 
 
+def test_an_import_reports_a_setting_that_weir_ignores(node):
+    """The source may be newer than weir. Its other settings arrive."""
+    config = {"compatibilityLevel": "FULL", "unheardOf": True}
+    newer = FakeRegistry(lambda path: (200, config if path == "/config" else {"mode": "READWRITE"} if "/mode" in path else []))
+    assert "the setting unheardOf of /config is unknown here" in node.weir("schemas import", "--from", newer.url, code=1).stderr
+    assert rest(node, "/config") == {"compatibilityLevel": "FULL"}
+
+
 def test_an_interrupted_import_restores_the_mode(source):
     """Otherwise no producer could register a schema afterwards."""
     def respond(path):

@@ -40,7 +40,7 @@ struct import {
 /* ---- reading the source ---- */
 
 /* Reads the settings at `path`, if there are any, and adds to `out` the body of the PUT that would set them.
- * All settings are passed on, so that the target can refuse those that it would ignore. */
+ * All settings are passed on, because only the target knows which of them it has. */
 static bool read_config(struct registry_client *r, struct arena *a, const char *path, struct properties *out)
 {
     const struct doc *config = registry_send(r, a, "GET", path, NULL, DOC_OBJECT);
@@ -203,6 +203,25 @@ static bool target_has_config(struct import *im, const struct property *config)
            strcmp(found.v[0].value, config->value) == 0;
 }
 
+/* The target ignores a setting that it doesn't know. Its response has only the settings that it has taken. */
+static void copy_config(struct import *im, const struct property *config)
+{
+    struct arena *a = &im->scratch;
+    const struct doc *sent =
+        doc_parse(a, SLICE(config->value), &(struct doc_options){.allows_nul = true}, NULL);
+    const struct doc *taken = registry_send(im->target, a, "PUT", config->name, config->value, DOC_OBJECT);
+
+    if (!taken)
+        report_refusal(im, config->name);
+    for (int i = 0; taken && sent && i < sent->n; i++) {
+        const char *name = (const char *)sent->v[i].name.p;
+
+        if (sent->v[i].kind != DOC_NULL && !doc_get(taken, name))
+            report_difference(im, arena_printf(a, "the setting %s of %s", name, config->name), "unknown",
+                              "set");
+    }
+}
+
 /* Copies the versions that this one refers to, and then this one. Returns true if the target has it
  * afterwards. A version is refused if one of its references isn't copied, because the target may have another
  * schema under that name. */
@@ -328,10 +347,8 @@ static void copy_all(struct import *im)
         if (im->copied.v[i]->is_deleted)
             copy_deletion(im, im->copied.v[i]);
     for (int i = 0; i < im->configs.n && begin_step(im); i++)
-        if (!target_has_config(im, &im->configs.v[i]) &&
-            !registry_send(im->target, &im->scratch, "PUT", im->configs.v[i].name, im->configs.v[i].value,
-                           DOC_OBJECT))
-            report_refusal(im, im->configs.v[i].name);
+        if (!target_has_config(im, &im->configs.v[i]))
+            copy_config(im, &im->configs.v[i]);
     if (begin_step(im))
         compare_all(im);
 }

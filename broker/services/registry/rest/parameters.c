@@ -1,91 +1,65 @@
-/* The parameters of a request's query. One rule holds for all routes: a parameter takes effect, or the
- * request is refused.
+/* The parameters of a request's query. A route's row names the parameters that Confluent's registry reads on
+ * that route. Any other parameter is ignored, as it is there, because real clients send many: the client of
+ * kafkajs, for example, adds a reference's name to the request for that reference.
  *
- * A route's row names the parameters that it reads. Any other parameter is accepted only with a value that
- * asks for nothing, which is false or empty: clients send many in that way, such as Java's
- * fetchMaxId=false. */
+ * A parameter is refused only if it asks for something that weir lacks, and the client would mistake the
+ * response for the result. For example, a script that asks for the schemas with a certain type of rule would
+ * go on to work on all schemas. */
 #include "broker/services/registry/rest/rest_internal.h"
 
 static const struct {
     const char *name;
-    enum { A_FLAG, A_TEXT, AN_OFFSET, A_LIMIT, A_FORMAT } kind;
-    const char *other_name; /* as Confluent's client for Python spells it */
+    enum { A_FLAG, A_TEXT, A_NUMBER } kind;
+    bool is_lacking;
 } PARAMETERS[] = {
-    [P_ALIASES] = {"aliases", A_FLAG, NULL},
-    [P_ASSOCIATION_TYPE] = {"associationType", A_TEXT, NULL},
-    [P_DEFAULT_TO_GLOBAL] = {"defaultToGlobal", A_FLAG, NULL},
-    [P_DELETED] = {"deleted", A_FLAG, NULL},
-    [P_DELETED_AS_NEGATIVE] = {"deletedAsNegative", A_FLAG, NULL},
-    [P_DELETED_ONLY] = {"deletedOnly", A_FLAG, "deleted_only"},
-    [P_FETCH_MAX_ID] = {"fetchMaxId", A_FLAG, NULL},
-    [P_FORCE] = {"force", A_FLAG, NULL},
-    [P_FORMAT] = {"format", A_FORMAT, NULL},
-    [P_KEY] = {"key", A_TEXT, NULL},
-    [P_LATEST_ONLY] = {"latestOnly", A_FLAG, NULL},
-    [P_LIFECYCLE] = {"lifecycle", A_TEXT, NULL},
-    [P_LIMIT] = {"limit", A_LIMIT, NULL},
-    [P_NORMALIZE] = {"normalize", A_FLAG, NULL},
-    [P_OFFSET] = {"offset", AN_OFFSET, NULL},
-    [P_PERMANENT] = {"permanent", A_FLAG, NULL},
-    [P_RESOURCE_TYPE] = {"resourceType", A_TEXT, NULL},
-    [P_SUBJECT] = {"subject", A_TEXT, NULL},
-    [P_SUBJECT_PREFIX] = {"subjectPrefix", A_TEXT, NULL},
-    [P_VALUE] = {"value", A_TEXT, NULL},
-    [P_VERBOSE] = {"verbose", A_FLAG, NULL},
+    [P_DEFAULT_TO_GLOBAL] = {"defaultToGlobal", A_FLAG},
+    [P_DELETED] = {"deleted", A_FLAG},
+    [P_DELETED_AS_NEGATIVE] = {"deletedAsNegative", A_FLAG},
+    [P_DELETED_ONLY] = {"deletedOnly", A_FLAG},
+    [P_FETCH_MAX_ID] = {"fetchMaxId", A_FLAG},
+    [P_FIND_TAGS] = {"findTags", A_TEXT, .is_lacking = true},
+    [P_FORCE] = {"force", A_FLAG},
+    [P_FORMAT] = {"format", A_TEXT},
+    [P_KEY] = {"key", A_TEXT},
+    [P_LATEST_ONLY] = {"latestOnly", A_FLAG},
+    [P_LIMIT] = {"limit", A_NUMBER},
+    [P_NORMALIZE] = {"normalize", A_FLAG},
+    [P_OFFSET] = {"offset", A_NUMBER},
+    [P_PERMANENT] = {"permanent", A_FLAG},
+    [P_RECURSIVE] = {"recursive", A_FLAG, .is_lacking = true},
+    [P_RULE_TYPE] = {"ruleType", A_TEXT, .is_lacking = true},
+    [P_SUBJECT] = {"subject", A_TEXT},
+    [P_SUBJECT_PREFIX] = {"subjectPrefix", A_TEXT},
+    [P_VALUE] = {"value", A_TEXT},
+    [P_VERBOSE] = {"verbose", A_FLAG},
 };
 static_assert(sizeof(PARAMETERS) / sizeof(*PARAMETERS) == REST_PARAMETERS, "each parameter has a row");
 
-static bool is_named(enum rest_parameter p, struct slice name)
+/* Returns the end of a sentence that says why the parameter is refused, or NULL. As in Confluent's registry,
+ * a flag with any value but "true" is false. */
+static const char *parameter_problem(enum rest_parameter p, struct slice value)
 {
-    return slice_is(name, PARAMETERS[p].name) ||
-           (PARAMETERS[p].other_name && slice_is(name, PARAMETERS[p].other_name));
-}
-
-/* Returns what the value has to be, or NULL if it is valid. */
-static const char *value_problem(enum rest_parameter p, struct slice value)
-{
+    const bool is_set = PARAMETERS[p].kind == A_FLAG ? slice_is_true(value) : value.len > 0;
     int64_t number;
 
-    switch (PARAMETERS[p].kind) {
-    case A_FLAG:
-        return slice_is_true(value) || slice_is_caseless(value, "false") ? NULL : "true or false";
-    case AN_OFFSET:
-        return slice_int(value, 0, INT32_MAX, &number) ? NULL : "a number from 0 on";
-    case A_LIMIT:
-        return slice_int(value, -1, INT32_MAX, &number) ? NULL
-                                                        : "a number from 1 on, or 0 or -1 for the default";
-    case A_FORMAT:
-        return slice_is_caseless(value, "serialized") || slice_is_caseless(value, "resolved")
-                   ? NULL
-                   : "serialized or resolved";
-    case A_TEXT:
-        break;
-    }
+    if (is_set && PARAMETERS[p].is_lacking)
+        return "doesn't exist in weir";
+    if (is_set && PARAMETERS[p].kind == A_NUMBER && !slice_int(value, INT32_MIN, INT32_MAX, &number))
+        return "must be a number";
     return NULL;
 }
 
 bool exchange_read_parameters(struct exchange *x)
 {
-    struct slice rest = x->http->query, name, value;
+    for (enum rest_parameter p = 0; p < REST_PARAMETERS; p++) {
+        if (!(x->route->parameters & 1u << p))
+            continue;
+        x->parameters[p] = http_parameter(x->http, PARAMETERS[p].name);
 
-    while (http_next_parameter(x->http, &rest, &name, &value)) {
-        enum rest_parameter p = 0;
+        const char *problem = parameter_problem(p, x->parameters[p]);
 
-        while (p < REST_PARAMETERS && !is_named(p, name))
-            p++;
-
-        const bool is_read = p < REST_PARAMETERS && x->route->parameters & 1u << p;
-        const char *problem = is_read && value.len > 0 ? value_problem(p, value) : NULL;
-
-        if (is_read && !x->parameters[p].p)
-            x->parameters[p] = value;
         if (problem)
-            return exchange_fail(x, SR_BAD_REQUEST, "The parameter '%s' must be %s", PARAMETERS[p].name,
-                                 problem);
-        if (!is_read && value.len > 0 && !slice_is_caseless(value, "false"))
-            return exchange_fail(x, SR_BAD_REQUEST, "weir has no parameter '%.*s' for %s %s",
-                                 (int)slice_head(name, 100).len, (const char *)name.p, x->http->method,
-                                 x->http->route->path);
+            return exchange_fail(x, SR_BAD_REQUEST, "The parameter '%s' %s", PARAMETERS[p].name, problem);
     }
     return true;
 }
@@ -94,7 +68,7 @@ bool exchange_next_parameter(struct exchange *x, enum rest_parameter p, struct s
                              struct slice *value)
 {
     for (struct slice name; http_next_parameter(x->http, rest, &name, value);)
-        if (is_named(p, name))
+        if (slice_is(name, PARAMETERS[p].name))
             return true;
     return false;
 }

@@ -41,23 +41,22 @@ struct exchange;
 typedef void (*exchange_fn)(struct exchange *x);
 
 enum rest_parameter {
-    P_ALIASES,
-    P_ASSOCIATION_TYPE,
     P_DEFAULT_TO_GLOBAL,
     P_DELETED,
     P_DELETED_AS_NEGATIVE,
     P_DELETED_ONLY,
     P_FETCH_MAX_ID,
+    P_FIND_TAGS,
     P_FORCE,
     P_FORMAT,
     P_KEY,
     P_LATEST_ONLY,
-    P_LIFECYCLE,
     P_LIMIT,
     P_NORMALIZE,
     P_OFFSET,
     P_PERMANENT,
-    P_RESOURCE_TYPE,
+    P_RECURSIVE,
+    P_RULE_TYPE,
     P_SUBJECT,
     P_SUBJECT_PREFIX,
     P_VALUE,
@@ -73,7 +72,7 @@ struct rest_route {
     enum registry_op operation;
     exchange_fn begin;
     void (*write)(struct exchange *x, const registry_entry *e); /* adds one result to the response */
-    uint32_t parameters; /* a bit for each enum rest_parameter that takes effect on this route */
+    uint32_t parameters; /* a bit for each enum rest_parameter that this route reads */
 };
 
 /* One HTTP request to the schema registry, and its response. The struct is allocated in the request's
@@ -143,7 +142,7 @@ const registry_entry *exchange_first_result(const struct exchange *x);
 
 /* ---- parameters.c ---- */
 
-/* Reads the query parameters of the HTTP request into x->parameters. If a parameter is bad, sets the error
+/* Reads the query parameters of the HTTP request into x->parameters. If a parameter is refused, sets the error
  * with which the request will be answered, and returns false. */
 bool exchange_read_parameters(struct exchange *x);
 bool exchange_flag(const struct exchange *x, enum rest_parameter p);

@@ -319,14 +319,15 @@ static const struct doc *parse_settings(struct exchange *x)
 }
 
 /* Reads one member of the body of PUT /config. The level and `normalize` have fields of their own in the
- * request, and other settings are written to `further`. So is a null, which removes its setting. */
+ * request, and other settings are written to `further`. So is a null, which removes its setting. A member
+ * that is no setting is ignored, as in Confluent's registry. */
 static void read_setting(struct exchange *x, const struct doc *d, struct json *further)
 {
     struct RegistryRequest *in = &x->call.in;
     const bool is_null = d->kind == DOC_NULL;
     const char *name = (const char *)d->name.p;
 
-    if (slice_is(d->name, "compatibility") || slice_is(d->name, "compatibilityLevel")) {
+    if (slice_is(d->name, "compatibility")) {
         /* The client for Go sends an empty string when it sets no level. */
         const bool is_empty = is_null || (d->kind == DOC_STRING && d->text.len == 0);
 
@@ -335,7 +336,7 @@ static void read_setting(struct exchange *x, const struct doc *d, struct json *f
             if (!in->level)
                 exchange_fail(x, SR_INVALID_LEVEL, LEVELS_MESSAGE);
         }
-        if (is_null && slice_is(d->name, "compatibility"))
+        if (is_null)
             doc_write(further, name, d, DOC_AS_GIVEN);
     } else if (slice_is(d->name, "normalize")) {
         in->normalize = (int8_t)normalization_of(d);
@@ -343,7 +344,7 @@ static void read_setting(struct exchange *x, const struct doc *d, struct json *f
             doc_write(further, name, d, DOC_AS_GIVEN);
         else if (!in->normalize)
             exchange_fail(x, SR_NOT_PERMITTED, "The setting 'normalize' must be true or false");
-    } else {
+    } else if (setting_exists(d->name)) {
         const char *problem = setting_problem(&x->call_arena, d);
 
         if (problem)
@@ -437,30 +438,27 @@ static void serve_associations(struct exchange *x)
 #define P(name) (1u << P_##name)
 #define PAGE    (P(OFFSET) | P(LIMIT))
 
-/* Some parameters hold without any code. `subject` beside an id chooses the context, and weir has one. An id
- * finds deleted schemas anyway. There are no aliases to list, and no associations to filter. franz-go repeats
- * a registration's `normalize` when it fetches the result. */
 /* clang-format off */
 const struct http_route registry_routes[] = {
     ROUTE("GET", "/schemas/ids/{id}", 0, OP_DESCRIBE, REGISTRY_GET_ID, serve_id, write_schema,
-          P(SUBJECT) | P(DELETED) | P(FORMAT) | P(FETCH_MAX_ID)),
+          P(SUBJECT) | P(FORMAT) | P(FETCH_MAX_ID) | P(FIND_TAGS)),
     ROUTE("GET", "/schemas/ids/{id}/schema", 0, OP_DESCRIBE, REGISTRY_GET_ID, serve_id, write_text,
-          P(SUBJECT) | P(DELETED) | P(FORMAT)),
+          P(SUBJECT) | P(FORMAT)),
     ROUTE("GET", "/schemas/ids/{id}/subjects", 0, OP_DESCRIBE, REGISTRY_GET_ID, serve_subjects, write_subject,
           P(SUBJECT) | P(DELETED) | PAGE),
     ROUTE("GET", "/schemas/ids/{id}/versions", 0, OP_DESCRIBE, REGISTRY_GET_ID, serve_list, write_place,
-          P(SUBJECT) | P(DELETED) | PAGE | P(NORMALIZE)),
+          P(SUBJECT) | P(DELETED) | PAGE),
     ROUTE("GET", "/schemas/guids/{guid}", 0, OP_DESCRIBE, REGISTRY_GET_ID, serve_id, write_schema,
           P(FORMAT)),
     ROUTE("GET", "/schemas/guids/{guid}/ids", 0, OP_DESCRIBE, REGISTRY_GET_ID, serve_id, write_context_ids, 0),
     ROUTE("GET", "/schemas", 0, OP_DESCRIBE, REGISTRY_LIST, serve_schemas, write_version,
-          P(SUBJECT_PREFIX) | P(DELETED) | P(LATEST_ONLY) | P(ALIASES) | PAGE),
+          P(SUBJECT_PREFIX) | P(DELETED) | P(LATEST_ONLY) | P(RULE_TYPE) | PAGE),
     ROUTE("GET", "/subjects", 0, OP_DESCRIBE, REGISTRY_LIST, serve_subjects, write_subject,
           P(SUBJECT_PREFIX) | P(DELETED) | P(DELETED_ONLY) | PAGE),
     ROUTE("GET", "/subjects/{subject}/versions", 0, OP_DESCRIBE, REGISTRY_LIST_VERSIONS, serve_list, write_number,
           P(DELETED) | P(DELETED_ONLY) | P(DELETED_AS_NEGATIVE) | PAGE),
     ROUTE("GET", "/subjects/{subject}/versions/{version}", 0, OP_DESCRIBE, REGISTRY_GET_VERSION, serve_version, write_version,
-          P(DELETED) | P(FORMAT) | P(NORMALIZE)),
+          P(DELETED) | P(FORMAT) | P(FIND_TAGS)),
     ROUTE("GET", "/subjects/{subject}/versions/{version}/schema", 0, OP_DESCRIBE, REGISTRY_GET_VERSION, serve_version, write_text,
           P(DELETED) | P(FORMAT)),
     ROUTE("GET", "/subjects/{subject}/versions/{version}/referencedby", 0, OP_DESCRIBE, REGISTRY_LIST_REFERRERS, serve_list, write_id,
@@ -491,7 +489,8 @@ const struct http_route registry_routes[] = {
           P(DEFAULT_TO_GLOBAL)),
     ROUTE("PUT", "/mode", SMALL_BODY_MAX, OP_ALTER_CONFIGS, REGISTRY_SET_MODE, serve_new_mode, NULL,
           P(FORCE)),
-    ROUTE("DELETE", "/mode", SMALL_BODY_MAX, OP_ALTER_CONFIGS, REGISTRY_SET_MODE, serve_settings, NULL, 0),
+    ROUTE("DELETE", "/mode", SMALL_BODY_MAX, OP_ALTER_CONFIGS, REGISTRY_SET_MODE, serve_settings, NULL,
+          P(RECURSIVE)),
     ROUTE("GET", "/mode/{subject}", 0, OP_DESCRIBE, REGISTRY_GET_MODE, serve_settings, NULL,
           P(DEFAULT_TO_GLOBAL)),
     ROUTE("PUT", "/mode/{subject}", SMALL_BODY_MAX, OP_ALTER_CONFIGS, REGISTRY_SET_MODE, serve_new_mode, NULL,
@@ -502,8 +501,7 @@ const struct http_route registry_routes[] = {
     ROUTE("GET", "/v1/metadata/id", 0, OP_DESCRIBE, 0, serve_cluster_id, NULL, 0),
     ROUTE("GET", "/contexts", 0, OP_DESCRIBE, 0, serve_contexts, NULL,
           PAGE),
-    ROUTE("GET", "/associations/resources/{namespace}/{topic}", 0, OP_DESCRIBE, 0, serve_associations, NULL,
-          P(RESOURCE_TYPE) | P(ASSOCIATION_TYPE) | P(LIFECYCLE) | PAGE),
+    ROUTE("GET", "/associations/resources/{namespace}/{topic}", 0, OP_DESCRIBE, 0, serve_associations, NULL, 0),
     ROUTE("GET", "/", 0, OP_DESCRIBE, 0, respond_with_settings, NULL, 0),
     {0},
 };

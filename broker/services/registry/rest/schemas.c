@@ -155,22 +155,15 @@ static bool has_content(const struct doc *d)
     return d && d->kind != DOC_NULL && d->kind != DOC_FALSE && d->kind != DOC_OBJECT && d->kind != DOC_ARRAY;
 }
 
-/* Refuses a member that asks for something that weir doesn't do. "subject", "ts" and "deleted" are allowed
- * because responses have them, and a client may post what it has fetched. */
-static bool has_only_known_members(struct parser *p, const struct doc *body)
+/* Unknown members of the body are ignored, as in Confluent's registry. But weir can't edit a schema's tags,
+ * and a tag may mark a field for encryption. So a request to edit tags is refused. */
+static bool edits_no_tags(struct parser *p, const struct doc *body)
 {
-    static const char *const known[] = {"schema",  "schemaType", "references", "metadata", "ruleSet", "id",
-                                        "version", "guid",       "subject",    "ts",       "deleted"};
+    static const char *const edits[] = {"schemaTagsToAdd", "schemaTagsToRemove", "propagateSchemaTags"};
 
-    for (int i = 0; body->kind == DOC_OBJECT && i < body->n; i++) {
-        bool is_known = false;
-
-        for (size_t k = 0; k < sizeof(known) / sizeof(*known); k++)
-            is_known |= slice_is(body->v[i].name, known[k]);
-        if (!is_known && has_content(&body->v[i]))
-            return schema_fail(&p->work, "it has the member '%.100s', which weir doesn't support",
-                               (const char *)body->v[i].name.p);
-    }
+    for (size_t i = 0; i < sizeof(edits) / sizeof(*edits); i++)
+        if (has_content(doc_get(body, edits[i])))
+            return schema_fail(&p->work, "it has the member '%s', which weir doesn't support", edits[i]);
     return true;
 }
 
@@ -208,7 +201,7 @@ static bool read_members(struct parser *p, const struct doc *body)
     enum schema_type type = SCHEMA_AVRO;
     struct references references;
 
-    if (!has_only_known_members(p, body) || !read_contract(p, body) ||
+    if (!edits_no_tags(p, body) || !read_contract(p, body) ||
         (in->operation == REGISTRY_REGISTER && !read_place(p, body)))
         return false;
     if (type_name.len > 0 && !schema_type_by_name(type_name, &type))

@@ -177,8 +177,10 @@ const char *subject_name_problem(struct slice name);
 bool request_has_settings(const struct RegistryRequest *in);
 /* Parses settings that are stored as JSON. Returns NULL if the text is empty, or isn't JSON. */
 const struct doc *settings_parse_object(struct arena *a, struct slice text);
-/* Checks one member of the JSON body of PUT /config, other than the compatibility level and `normalize`.
- * Returns NULL if the member is valid. Otherwise returns the problem, worded as the end of a sentence. */
+/* These concern the members of the body of PUT /config, other than the compatibility level and `normalize`.
+ * setting_problem() returns NULL if the member is valid, or is no setting. Otherwise it returns the problem,
+ * worded as the end of a sentence. */
+bool setting_exists(struct slice name);
 const char *setting_problem(struct arena *a, const struct doc *member);
 
 /* references_read() reads a schema's references from a parsed JSON list, and references_parse() from the

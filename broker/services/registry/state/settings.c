@@ -51,15 +51,26 @@ static const char *value_problem(struct arena *a, enum further_setting i, const 
                              : "doesn't exist in weir";
 }
 
+/* Returns FURTHER_SETTINGS if no setting has this name. */
+static enum further_setting find_setting(struct slice name)
+{
+    enum further_setting i = 0;
+
+    while (i < FURTHER_SETTINGS && !slice_is(name, SETTINGS[i].name))
+        i++;
+    return i;
+}
+
+bool setting_exists(struct slice name)
+{
+    return find_setting(name) < FURTHER_SETTINGS;
+}
+
 const char *setting_problem(struct arena *a, const struct doc *member)
 {
-    int i = 0;
+    const enum further_setting i = find_setting(member->name);
 
-    while (i < FURTHER_SETTINGS && !slice_is(member->name, SETTINGS[i].name))
-        i++;
-    if (i == FURTHER_SETTINGS)
-        return "doesn't exist in weir";
-    if (is_unset(member))
+    if (i == FURTHER_SETTINGS || is_unset(member))
         return NULL;
 
     const char *problem = value_problem(a, i, member);

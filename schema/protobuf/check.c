@@ -216,6 +216,21 @@ static bool check_extension(struct schema_work *w, const struct pb_node *n)
            pb_flaw(w, n, "has the number of another extension");
 }
 
+/* Returns true if map<K, V> can declare the field together with its entry type. Protoc names the entry of
+ * the field `tags` TagsEntry, but Confluent's library names it tagsEntry. No record depends on that name, so
+ * the case doesn't count, unless protoc's name belongs to another declaration. */
+static bool has_own_entry(struct schema_work *w, const struct pb_node *field)
+{
+    const char *name = pb_entry_name(w, field->name);
+
+    if (!slice_is_caseless(SLICE(field->type->name), name))
+        return false;
+    const char *full_name = arena_printf(w->arena, "%s.%s", field->parent->full_name, name);
+    const struct pb_node *named = pb_index_find(w, &field->file->symbols, full_name, BY_NAME);
+
+    return !named || named == field->type;
+}
+
 /* The text of a group or a map declares both a field and its type. If the field `n` is such a field, this
  * makes it the owner of its type, so that the two are printed together again. A type can have only one owner,
  * in the same scope, whose name fits the type's name. */
@@ -229,8 +244,7 @@ static bool claim_type(struct schema_work *w, struct pb_node *n)
             return pb_fail(w, n,
                            "is a group, so it needs its own type, whose name begins with a capital letter");
         type->owner = n;
-    } else if (is_free && pb_is_map(n) && !n->extendee &&
-               strcmp(pb_entry_name(w, n->name), type->name) == 0) {
+    } else if (is_free && pb_is_map(n) && !n->extendee && has_own_entry(w, n)) {
         type->owner = n;
     }
     return true;

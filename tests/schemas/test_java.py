@@ -128,3 +128,28 @@ def test_a_producer_that_normalizes_finds_its_imported_schema(node, format):
     members = {"schemaType": format, "references": references[::-1]}
     assert api.post(f"/subjects/{format}", posted, **members) == Refused(40403)
     assert api.post(f"/subjects/{format}{NORMALIZE}", posted, **members)["id"] == api.register(format, posted, NORMALIZE, **members) == id
+
+
+def with_entry(field, entry, before="", after=""):
+    """A message whose map is spelled out, as Java posts it."""
+    return (f"{HEAD}message Order {{ repeated {entry} {field} = 1; {before} "
+            f"message {entry} {{ option map_entry = true; string key = 1; string value = 2; }} {after} }}")
+
+
+# Protoc's name of the entry, and that of Confluent's library, which builds the descriptor of a DynamicMessage from text.
+@pytest.mark.parametrize("id, field, entries", [(5000, "tags", ["TagsEntry", "tagsEntry"]), (6000, "by_URL", ["ByURLEntry", "ByUrlEntry"])])
+def test_a_map_is_found_under_either_name_of_its_entry(node, id, field, entries):
+    """Wherever the entry stands among the messages. In a new subject, both names give one id."""
+    api, subject = Rest(node), f"{field}-value"
+    api.put(f"/mode/{subject}", mode="IMPORT")
+    api.register(subject, MAP_FIRST.replace("tags", field), id=id, version=1, schemaType="PROTOBUF")
+    api.delete(f"/mode/{subject}")
+    for text in [with_entry(field, entry, **{place: MESSAGES}) for entry in entries for place in ("before", "after")]:
+        assert register(node, subject, Sender(text, NORMALIZE, "", None)) == id, text
+    assert len({register(node, f"{field}-new", Sender(with_entry(field, entry), "", "", None)) for entry in entries}) == 1
+
+
+def test_an_entry_keeps_its_name_if_protocs_is_taken(node):
+    """As map<K, V>, this schema would declare TagsEntry twice."""
+    id = register(node, "taken", Sender(with_entry("tags", "tagsEntry", before="message TagsEntry {}"), "", "", None))
+    assert "message tagsEntry" in Rest(node).get(f"/schemas/ids/{id}")["schema"]

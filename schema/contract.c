@@ -444,6 +444,11 @@ struct slice contract_property(const struct contract *c, struct slice name)
     return found ? found->text : SLICE_NULL;
 }
 
+bool contract_has_number(const struct contract *c)
+{
+    return contract_property(c, SLICE(NUMBER_PROPERTY)).p;
+}
+
 int32_t contract_number(const struct contract *c)
 {
     int64_t number;

@@ -56,7 +56,9 @@ const struct contract_term *contract_properties(const struct contract *c);
 struct slice contract_property(const struct contract *c, struct slice name);
 
 /* Returns the metadata property "confluent:version", which is the version number under which the schema was
- * registered. Returns 0 if there is no such property. */
+ * registered. Returns 0 if there is no such property, or if its value is no version number, such as -1.
+ * contract_has_number() is true for any value. */
+bool contract_has_number(const struct contract *c);
 int32_t contract_number(const struct contract *c);
 struct contract contract_with_number(struct arena *a, const struct contract *c, int32_t number);
 

@@ -74,6 +74,37 @@ def test_rules_come_back_only_with_a_version(api):
     assert contract(api, "/subjects/s/versions/latest")["ruleSet"] == ruled["ruleSet"]
 
 
+def numbered(number):
+    return {"metadata": properties(**{"confluent:version": str(number)})}
+
+
+@pytest.mark.parametrize("stored", [ONE, ONE.replace(",", ", ")], ids=["weirs_layout", "another_layout"])
+def test_a_look_up_prefers_the_version_with_exactly_its_metadata(tmp_path, stored):
+    """Only then does it disregard confluent:version. Otherwise a producer would get another id than it has had in Confluent's registry."""
+    node = Node(tmp_path).start()
+    node.weir("topics create _schemas --config cleanup.policy=compact")
+    for number, more in enumerate([{}, numbered(2), numbered(3)], 1):
+        key = {"keytype": "SCHEMA", "subject": "s", "version": number, "magic": 1}
+        value = {"subject": "s", "version": number, "id": number, "schema": stored, "deleted": False, **more}
+        node.weir("produce --topic _schemas --property parse.key=true", input=f"{compact(key)}\t{compact(value)}\n")
+    node.stop()
+    api = Rest(node.with_registry().start())
+    node.weir("schemas take-over")
+    for path in ("/subjects/s", "/subjects/s/versions"):
+        assert [api.post(path, ONE, **more)["id"] for more in ({}, numbered(1), numbered(2), numbered(3))] == [1, 1, 2, 3]
+    api.delete("/subjects/s/versions/1")
+    assert api.post("/subjects/s", ONE)["id"] == api.register("s", ONE) == 3
+    node.stop()
+
+
+@pytest.mark.parametrize("number", [-1, 0])
+def test_a_number_that_is_no_version_asks_for_the_next(api, number):
+    """The schema becomes the latest version, and a repetition adds no further version."""
+    assert [api.register("s", ONE, version=1), api.register("s", TWO)] == [1, 2]
+    assert [api.register("s", ONE, **numbered(number)) for _ in range(2)] == [3, 3]
+    assert contract(api, "/subjects/s/versions/latest") == numbered(3)
+
+
 def test_a_registration_without_a_schema_keeps_the_indexes_of_the_messages(api):
     """JavaScript's serializer doesn't count a map's entry, but it hasn't written this text. Paid must stay at 1, and Refunded at 2."""
     api.register("s", """syntax = "proto3"; message Order {

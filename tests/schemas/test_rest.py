@@ -68,11 +68,21 @@ def test_each_route_finds_a_schema(api):
     check_gets(api, {
         "/subjects": ["s", "t"], "/subjects/": ["s", "t"], "/subjects/s/versions": [1, 2], "/subjects/s/versions/1": first,
         "/subjects/s/versions/latest": second, "/subjects/s/versions/-1": second, "/subjects/s/versions/1/schema": json.loads(ONE),
-        "/schemas/ids/2": served(TWO), "/schemas/ids/2?subject=t&fetchMaxId=false": served(TWO),
+        "/schemas/ids/2": served(TWO), "/schemas/ids/2?fetchMaxId=false": served(TWO),
         "/schemas/ids/2/schema": json.loads(TWO), "/schemas/ids/2/subjects": ["s", "t"],
         "/schemas/ids/2/versions": [{"subject": "s", "version": 2}, {"subject": "t", "version": 1}],
         "/schemas": [first, second, other], "/schemas?latestOnly=true": [second, other], "/schemas?subjectPrefix=t": [other]})
     assert api.post("/subjects/s", ONE) == first
+
+
+def test_an_id_names_its_version_in_the_subject_that_the_client_asks_for(api):
+    """It is the newest such version, also if the broker has cached the id before. An empty subject stands for any."""
+    assert api.get("/schemas/ids/2?subject=t") == served(TWO)
+    assert api.register("t", TWO) == 2
+    api.delete("/subjects/s/versions/1")
+    assert api.register("s", ONE) == 1
+    check_gets(api, {"/schemas/ids/2?subject=t": served(TWO, subject="t", version=1), "/schemas/ids/2?subject=": served(TWO, subject="s", version=2),
+                     "/schemas/ids/1?subject=s": served(ONE, subject="s", version=3), "/schemas/ids/1": served(ONE)})
 
 
 def test_layout_makes_no_new_version(api):
@@ -390,7 +400,7 @@ def test_a_parameter_is_refused_if_the_response_would_mislead(api):
 
 def test_the_defaults_of_clients_are_accepted(api):
     """These are the queries of Confluent's clients for Java, Python, Go and JavaScript, and of franz-go, for calls without options."""
-    for path in ["/schemas/ids/1?fetchMaxId=false&subject=s", "/schemas/ids/1?subject=", "/schemas/ids/1/versions?normalize=true",
+    for path in ["/schemas/ids/1?fetchMaxId=false", "/schemas/ids/1/versions?normalize=true",
                  "/schemas/ids/1/subjects?deleted=false&subject=s&limit=-1&offset=0", "/subjects/s/versions/1?deleted=False&normalize=true",
                  "/schemas?subjectPrefix=&aliases=false&deleted=false&latestOnly=false&offset=0&limit=-1", "/contexts?offset=0&limit=-1",
                  "/subjects?deleted=False&deleted_only=False&offset=0&limit=-1", "/subjects?deleted=false&deletedOnly=false&subjectPrefix=%3A%2A%3A",

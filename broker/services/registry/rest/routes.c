@@ -73,6 +73,10 @@ static void write_place(struct exchange *x, const registry_entry *e)
 static void write_schema(struct exchange *x, const registry_entry *e)
 {
     json_open(&x->json, NULL, '{');
+    if (e->subject.p) {
+        json_text(&x->json, "subject", e->subject);
+        json_int(&x->json, "version", e->version);
+    }
     write_guid(x, e);
     entry_write_schema(&x->json, e);
     if (exchange_flag(x, P_FETCH_MAX_ID))
@@ -214,29 +218,53 @@ static void serve_by_metadata(struct exchange *x)
     serve_version(x);
 }
 
+/* Returns the first result whose subject the client may see, or NULL. Unless `subject` is empty, only the
+ * results of that subject count. */
+static const registry_entry *find_visible(const struct exchange *x, struct slice subject)
+{
+    each (e, x->call.out.entries) {
+        const bool is_wanted = subject.len == 0 || slice_eq(e->subject, subject);
+
+        if (e->roles & ENTRY_RESULT && is_wanted && exchange_may_see(x, e->subject))
+            return e;
+    }
+    return NULL;
+}
+
 /* A client gets a schema by its id if the client may see one of the schema's subjects. Before refusing, this
  * asks the coordinator itself and reads all its pages: the schema may have come into one of the client's
- * subjects since the response was cached. */
+ * subjects since the response was cached.
+ *
+ * With the parameter `subject`, the client also learns the schema's version in that subject. No further page
+ * is read for that, because only the first page is sure to be cached for an outage. A deserializer that gets
+ * no version looks the version up. */
 static void on_subjects_of_id(struct exchange *x)
 {
-    const struct RegistryResponse *out = &x->call.out;
+    const struct slice subject = x->parameters[P_SUBJECT];
+    const registry_entry *place = subject.p ? find_visible(x, subject) : NULL;
+    const bool may_see = find_visible(x, SLICE_NULL);
+    const bool may_lack_subject = subject.p && !place;
 
-    each (e, out->entries)
-        if (e->roles & ENTRY_RESULT && exchange_may_see(x, e->subject)) {
-            on_found(x);
-            return;
-        }
-    if (!x->is_from_cache && !out->has_more)
+    if (x->is_from_cache && (!may_see || may_lack_subject)) {
+        exchange_call_cached(x, 0, on_subjects_of_id);
+    } else if (may_see) {
+        x->result = *exchange_first_result(x); /* only this entry has the schema's text */
+        x->result.subject = place ? place->subject : SLICE_NULL;
+        x->result.version = place ? place->version : 0;
+        respond_with_result(x);
+    } else if (x->call.out.has_more) {
+        turn_page(x);
+        exchange_call_cached(x, 0, on_subjects_of_id);
+    } else {
         exchange_fail(x, SR_FORBIDDEN,
                       "This needs the right DESCRIBE on the topic of a subject that has the schema");
-    else if (!x->is_from_cache)
-        turn_page(x);
-    exchange_call_cached(x, 0, on_subjects_of_id);
+        exchange_respond(x);
+    }
 }
 
 static void serve_id(struct exchange *x)
 {
-    x->call.in.with_deleted = x->call.in.with_text = true;
+    x->call.in.with_deleted = x->call.in.with_text = x->call.in.latest_only = true;
     x->call.in.with_imports = x->wants_format;
     exchange_call_cached(x, exchange_flag(x, P_FETCH_MAX_ID) ? 0 : ID_FRESH_MS, on_subjects_of_id);
 }

@@ -137,12 +137,16 @@ void step_plan_contract(struct registry_step *s)
                                    .next = own,
                                    .group = group.p ? map_hash(s->reg->seed, group) : 0};
     plan->named = plan->inherited = contract_digest_of(s->reg, a, &own);
+    plan->wants_latest = is_registration && s->in->latest_only;
     s->out->accepts_flaws = doc_is(settings.v[SETTING_VALIDATE_NEW_SCHEMAS], DOC_FALSE);
     if (is_registration && step_mode(s) == MODE_IMPORT)
         return;
     plan->next = inherit(s, &settings, own);
-    plan->gets_number = s->in->version || s->in->latest_only || contract_number(&plan->next);
-    if (contract_number(&plan->next))
+    /* A confluent:version such as -1 or 0 asks for the next number, as the version -1 does. */
+    if (is_registration && contract_has_number(&own) && !plan->named.number)
+        plan->wants_latest = true;
+    plan->gets_number = s->in->version || s->in->latest_only || contract_has_number(&plan->next);
+    if (contract_has_number(&plan->next))
         plan->next = contract_with_number(a, &plan->next, plan->named.number);
     plan->inherited = contract_digest_of(s->reg, a, &plan->next);
     /* A version from before the defaults and overrides were set must not keep them from taking effect. */
@@ -153,8 +157,10 @@ void step_plan_contract(struct registry_step *s)
 
 enum contract_match step_match_contract(const struct registry_step *s, const struct subject_version *v)
 {
-    if (digest_means(&s->contract.named, v))
+    if (s->contract.named.whole == v->schema->contract.whole)
         return CONTRACT_AS_NAMED;
+    if (digest_means(&s->contract.named, v))
+        return CONTRACT_BUT_FOR_NUMBER;
     if (digest_means(&s->contract.inherited, v))
         return CONTRACT_AS_INHERITED;
     return CONTRACT_DIFFERS;

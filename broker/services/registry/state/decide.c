@@ -80,14 +80,11 @@ static registry_entry requested_entry(const struct registry_step *s, bool is_nor
                             .extras = SLICE("")};
 }
 
-/* Returns whether the request may mean `v`, judging by all but the schema's text. With the version -1, a
- * registration asks for its schema to be the latest, so it can't mean an older version. */
+/* Returns whether the request may mean `v`, judging by all but the schema's text. */
 static bool may_be_meant(const struct registry_step *s, const struct subject_version *v,
                          enum contract_match match)
 {
-    const bool wants_latest = s->in->operation == REGISTRY_REGISTER && s->in->latest_only;
-
-    return step_match_contract(s, v) == match && (!wants_latest || v == s->contract.latest);
+    return step_match_contract(s, v) == match && (!s->contract.wants_latest || v == s->contract.latest);
 }
 
 static int count_versions(const struct subject *subject)
@@ -158,8 +155,7 @@ static int count_versions_to_check(enum compatibility level)
 }
 
 /* Adds all that a broker needs to compare the request's schema, the newest version first. The broker takes
- * the first equal version, so versions with inherited rules come last: a client that names no rules may not
- * be able to run rules either. */
+ * the first equal version, so the versions whose contract fits less well come last. */
 static bool add_versions_to_compare(struct registry_step *s, enum compatibility level)
 {
     int n_to_check = count_versions_to_check(level);
@@ -182,17 +178,18 @@ static bool add_versions_to_compare(struct registry_step *s, enum compatibility 
         if (roles && !step_add_entry(s, v, roles, WITH_IMPORTS))
             return false;
     }
-    for (int i = count_versions(s->subject) - 1; i >= 0; i--)
-        if (may_equal_request(s, posted, s->subject->versions.v[i], CONTRACT_AS_INHERITED) &&
-            !step_add_entry(s, s->subject->versions.v[i], ENTRY_MAY_EQUAL, WITH_IMPORTS))
-            return false;
+    for (enum contract_match match = CONTRACT_AS_NAMED - 1; match > CONTRACT_DIFFERS; match--)
+        for (int i = count_versions(s->subject) - 1; i >= 0; i--)
+            if (may_equal_request(s, posted, s->subject->versions.v[i], match) &&
+                !step_add_entry(s, s->subject->versions.v[i], ENTRY_MAY_EQUAL, WITH_IMPORTS))
+                return false;
     return true;
 }
 
-static bool has_version_as_named(const struct registry_step *s)
+static bool has_version_that_fits(const struct registry_step *s, enum contract_match match)
 {
     for (int i = 0; i < count_versions(s->subject); i++)
-        if (may_be_meant(s, s->subject->versions.v[i], CONTRACT_AS_NAMED))
+        if (may_be_meant(s, s->subject->versions.v[i], match))
             return true;
     return false;
 }
@@ -200,14 +197,17 @@ static bool has_version_as_named(const struct registry_step *s)
 /* Returns true if find_same_schema() has found the request's version, which is then the response. */
 static bool respond_with_same_schema(struct registry_step *s)
 {
+    /* A version whose contract fits better comes first, even if its text is spelled differently, which only
+     * the broker can tell. A fingerprint says that the broker has compared those versions already. */
+    const bool broker_compares = !s->in->version && !s->in->fingerprint;
+    const struct subject_version *v = NULL;
+
     step_plan_contract(s);
-
-    const struct subject_version *v = find_same_schema(s, CONTRACT_AS_NAMED);
-
-    /* A version with exactly the named contract comes first, even if its text is spelled differently. A
-     * fingerprint says that the broker has compared those versions already. */
-    if (!v && (s->in->version || s->in->fingerprint || !has_version_as_named(s)))
-        v = find_same_schema(s, CONTRACT_AS_INHERITED);
+    for (enum contract_match match = CONTRACT_AS_NAMED; !v && match > CONTRACT_DIFFERS; match--) {
+        v = find_same_schema(s, match);
+        if (broker_compares && has_version_that_fits(s, match))
+            break;
+    }
     if (v)
         step_add_entry(s, v, ENTRY_RESULT, s->in->with_imports ? WITH_IMPORTS : WITH_TEXT);
     return v;

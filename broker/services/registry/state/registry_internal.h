@@ -154,6 +154,8 @@ struct contract_plan {
     struct contract next; /* the metadata and rules that a new version would get */
     /* A new version also gets its version number as the property confluent:version. */
     bool gets_number;
+    /* The registration asks for its schema to be the latest version, so it can't mean an older version. */
+    bool wants_latest;
     /* Hashes of the metadata and rules that the request names (`named`), and of those in `next`
      * (`inherited`). */
     struct contract_digest named, inherited;
@@ -229,7 +231,14 @@ struct uuid entry_compute_guid(struct schema_work *w, const registry_entry *e);
  * new version would get. Call it before step_match_contract(), step_shares_group() and
  * step_give_contract(). */
 void step_plan_contract(struct registry_step *s);
-enum contract_match { CONTRACT_DIFFERS, CONTRACT_AS_INHERITED, CONTRACT_AS_NAMED };
+/* How well a version's contract fits a request. A request means the version that fits best, and of those the
+ * newest. So a client that names no rules finds a version without rules first: it may be unable to run any. */
+enum contract_match {
+    CONTRACT_DIFFERS,
+    CONTRACT_AS_INHERITED,   /* the version has what a new version would get */
+    CONTRACT_BUT_FOR_NUMBER, /* it has what the request names, but only one of them has confluent:version */
+    CONTRACT_AS_NAMED
+};
 enum contract_match step_match_contract(const struct registry_step *s, const struct subject_version *v);
 bool step_shares_group(const struct registry_step *s, const struct subject_version *v);
 /* Gives the new version `e` its metadata and rules, and their hashes in `digest`. e->version must be set.

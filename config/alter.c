@@ -181,8 +181,8 @@ static enum err check_non_broker_setting(enum config_resource type, struct slice
     const enum err bad = type == CONFIG_CLIENT_METRICS ? E_INVALID_REQUEST : E_INVALID_CONFIG;
     int64_t n;
 
-    if (id == CONFIG_COUNT)
-        return error_because(bad, why, why_size, "There is no %s setting %s", resource_type_name(type),
+    if (id == CONFIG_COUNT) /* in Kafka's words, which applications match */
+        return error_because(bad, why, why_size, "Unknown %s config name: %s", resource_type_name(type),
                              arena_str(a, name));
     if (!value.p)
         return E_OK;

@@ -208,15 +208,16 @@ static void encode_array(struct enc *e, const struct proto_field *f, const struc
         encode_value(e, f, false, (char *)a->v + (size_t)i * size);
 }
 
-/* Encodes the explainer's message for an error code, or `empty` if the explainer has none. This isn't
- * inlined, so that only a response with an error pays for the buffer on the stack. */
+/* Encodes the explainer's message for an error code. Without one, the field is null if it can be, because
+ * Java's client would show an empty message in place of its own text. This isn't inlined, so that only a response with an error pays for the buffer on the stack. */
 static __attribute__((noinline)) void encode_explanation(struct enc *e, const struct proto_field *f,
-                                                         int16_t code, const struct slice *empty)
+                                                         int16_t code)
 {
     char buffer[PROTO_MESSAGE_MAX];
     const struct slice text = e->cuts->explainer->explain(e->cuts->explainer, code, e->place, buffer);
+    const struct slice empty = SLICE("");
 
-    encode_slice(e, f, true, text.p ? &text : empty);
+    encode_slice(e, f, true, text.p || proto_in(f->nullable, e->version) ? &text : &empty);
 }
 
 /* Encodes the message of an error code. If the handler has given none, the explainer may supply one. */
@@ -225,7 +226,7 @@ static void encode_error_message(struct enc *e, const struct proto_field *f, con
     const int16_t code = *(const int16_t *)((const char *)e->place->value + f->code_offset);
 
     if (code && message->len == 0 && e->cuts && e->cuts->explainer)
-        encode_explanation(e, f, code, message);
+        encode_explanation(e, f, code);
     else
         encode_slice(e, f, true, message);
 }

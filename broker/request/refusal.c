@@ -92,10 +92,12 @@ static const struct denial {
     enum err err;
     enum acl_resource type;
     const char *noun;
-} denials[] = {{E_TOPIC_AUTHORIZATION_FAILED, RES_TOPIC, "topic"},
-               {E_GROUP_AUTHORIZATION_FAILED, RES_GROUP, "group"},
-               {E_CLUSTER_AUTHORIZATION_FAILED, RES_CLUSTER, "cluster"},
-               {E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED, RES_TRANSACTIONAL_ID, "transactional id"}};
+    const char *kafkas_noun; /* a denial begins with Kafka's sentence, which applications match */
+} denials[] = {
+    {E_TOPIC_AUTHORIZATION_FAILED, RES_TOPIC, "topic", "Topic"},
+    {E_GROUP_AUTHORIZATION_FAILED, RES_GROUP, "group", "Group"},
+    {E_CLUSTER_AUTHORIZATION_FAILED, RES_CLUSTER, "cluster", "Cluster"},
+    {E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED, RES_TRANSACTIONAL_ID, "transactional id", "Transactional Id"}};
 
 /* Returns NULL unless the error is about a right that authorize() has denied to this request. */
 static const struct denial *find_denial(const struct refusals *refusals, enum err err)
@@ -130,59 +132,58 @@ static void write_denial(const struct request *r, const struct denial *d, const 
     if (!name && refusals->last_type == d->type && refusals->last_name.p && r->frame.p)
         name = client_name_text(buffer, refusals->last_name);
     (void)snprintf(to, PROTO_MESSAGE_MAX,
-                   "%.*s:%s lacks the right %s on the %s%s%s; `weir acls` lists and grants rights",
-                   STR(r->principal->type), client_name_text(user, r->principal->name),
+                   "%s authorization failed. %.*s:%s lacks the right %s on the %s%s%s; `weir acls` lists and "
+                   "grants rights",
+                   d->kafkas_noun, STR(r->principal->type), client_name_text(user, r->principal->name),
                    operations_text(refusals->denied[d->type], operations), d->noun, name ? " " : "",
                    name ? name : "");
 }
 
 /* ---- The message ---- */
 
+/* Returns NULL if no reason was noted for the code. */
 static const char *find_reason(const struct refusals *refusals, int16_t code)
 {
     for (int i = 0; i < REASONS_MAX; i++)
         if (refusals->reasons[i].code == code)
             return refusals->reasons[i].why;
-    return err_text(err_of_wire(code));
+    return NULL;
 }
 
-static const char *detailed_message(const struct request *r, int16_t code, const struct proto_place *at,
-                                    char to[PROTO_MESSAGE_MAX])
+static void write_reason(const struct request *r, const char *reason, const struct proto_place *at,
+                         char to[PROTO_MESSAGE_MAX])
 {
-    const struct denial *denial = find_denial(refusals_of(r), err_of_wire(code));
     char buffer[CLIENT_NAME_MAX];
-
-    if (denial) {
-        write_denial(r, denial, at, to);
-        return to;
-    }
     const char *name = element_name(r, at, RES_ANY, buffer);
 
-    (void)snprintf(to, PROTO_MESSAGE_MAX, "%s%s%s", name ? name : "", name ? ": " : "",
-                   find_reason(refusals_of(r), code));
-    return to;
+    (void)snprintf(to, PROTO_MESSAGE_MAX, "%s%s%s", name ? name : "", name ? ": " : "", reason);
 }
 
-/* The encoder calls this for each error code that has no message. Returns null once the messages have used up
- * their memory. */
+/* The encoder calls this for each error code that has no message. Returns null if there is nothing to say
+ * beyond the code, and once the messages have used up their memory. */
 static struct slice explain(struct proto_explainer *explainer, int16_t code, const struct proto_place *at,
                             char to[PROTO_MESSAGE_MAX])
 {
     struct net_request *q = container_of(explainer, struct net_request, refusals.explainer);
     struct refusals *refusals = &q->refusals;
+    const struct denial *denial = find_denial(refusals, err_of_wire(code));
+    const char *text = find_reason(refusals, code);
 
+    if (!denial && !text)
+        return SLICE_NULL;
     if (refusals->n_messages++ == 0)
         refusals->bytes_left = request_growth_left(q) / 4;
-    const char *text = err_text(err_of_wire(code));
-
-    if (refusals->n_messages <= DETAILED_MESSAGES_MAX)
-        text = detailed_message(&q->r, code, at, to);
-    const struct slice message = SLICE(text);
-
-    if (message.len > refusals->bytes_left)
+    if (refusals->n_messages <= DETAILED_MESSAGES_MAX) {
+        if (denial)
+            write_denial(&q->r, denial, at, to);
+        else
+            write_reason(&q->r, text, at, to);
+        text = to;
+    }
+    if (!text || strlen(text) > refusals->bytes_left)
         return SLICE_NULL;
-    refusals->bytes_left -= message.len;
-    return message;
+    refusals->bytes_left -= strlen(text);
+    return SLICE(text);
 }
 
 struct proto_explainer *refusal_explainer(const struct request *r)

@@ -1,20 +1,22 @@
-/* Gives each error code in a response a helpful error message, wherever the response's version has a field
- * for a message.
+/* Gives an error code in a response a message, if the broker knows more than the code says, and the
+ * response's version has a field for a message.
  *
  * A handler may write the message itself. If the handler leaves the message empty, the encoder asks this
  * module. The module takes the first of these texts that exists, and adds the name of the refused topic,
  * group or other element:
- * 1. For an authorization error, the operation that authorize() has denied: "User:eve lacks the right WRITE
- *    on the topic orders; …".
+ * 1. For an authorization error, the operation that authorize() has denied: "Topic authorization failed.
+ *    User:eve lacks the right WRITE on the topic orders; …".
  * 2. The reason that request_explain() has noted for the error code.
- * 3. The general sentence for the error code (base/err.h).
+ *
+ * Any other error has no message. A client then shows its own text for the code, as it does with Kafka, and
+ * applications match such texts. weir's tools show the code's sentence from base/err.h.
  *
  * Loop:    the request's loop.
  * Secrecy: a message has only names that the client has sent, or that stand beside the message in the
  *          response. So a client that names a topic by its id doesn't learn the topic's name. No message
  *          depends on whether a denied resource exists.
  * Memory:  nothing is allocated. After DETAILED_MESSAGES_MAX messages in one response, further errors get
- *          only their general sentence. The messages take at most a quarter of the memory that the request
+ *          only a noted reason, without a name. The messages take at most a quarter of the memory that the request
  *          has left. Errors beyond that have only their code. */
 #pragma once
 #include "broker/request/request.h"

@@ -258,7 +258,8 @@ const struct RestoreMetadataResponse *restore_ask_controller(struct restore *r,
         restore_refuse_other_point(r, out->point, out->stage);
     } else if (out->error_code) {
         restore_fail(r, E_INVALID_REQUEST, "The controller refuses the restore: %s.",
-                     arena_str(&r->scratch, out->error_message));
+                     out->error_message.len > 0 ? arena_str(&r->scratch, out->error_message)
+                                                : err_text(err_of_wire(out->error_code)));
     } else if (out->topics.n < in.topics.n || out->stage < 0 || out->stage > RESTORE_FINISHED) {
         restore_fail(r, E_MALFORMED, "The controller's response doesn't match the request.");
     }

@@ -70,7 +70,7 @@ def test_console_clients_say_which_acl_is_missing(tmp_path):
         [line] = node.weir(command, "--command-config", login, input="a record\n", code=1).stderr.splitlines()
         assert f"{error}_AUTHORIZATION_FAILED: no ACL lets this user" in line and "`weir acls --list`" in line
     refused = node.weir("configs --describe --broker-defaults", "--command-config", login, code=1)
-    assert refused.stderr.startswith("weir: the default settings can't be read: User:")
+    assert refused.stderr.startswith("weir: the default settings can't be read: Cluster authorization failed. User:")
     assert "lacks the right DESCRIBE_CONFIGS on the cluster" in refused.stderr
 
 

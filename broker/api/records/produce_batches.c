@@ -49,13 +49,15 @@ static void add_record_errors(struct request *r, const struct batch_rules *rules
 }
 
 /* Returns a message for a fault that batch_check() reports by an error code alone, or NULL if the code says
- * enough. */
+ * enough. The first message has the words of Java's own text for the code, because applications match them. */
 static const char *why_refused(struct request *r, const struct produce_batch *batch, enum err err)
 {
     const int32_t max = batch->rules.max_message_bytes;
 
     if (err == E_MESSAGE_TOO_LARGE && batch->bytes.len > (size_t)max)
-        return arena_printf(&r->arena, "The batch has %zu bytes, but the topic's max.message.bytes is %d",
+        return arena_printf(&r->arena,
+                            "The batch is larger than the max message size the server will accept: it has "
+                            "%zu bytes, but the topic's max.message.bytes is %d",
                             batch->bytes.len, max);
     if (err == E_MESSAGE_TOO_LARGE)
         return "The batch is too large when it is decompressed; send smaller batches";

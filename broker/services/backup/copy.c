@@ -379,7 +379,7 @@ static void end_piece(struct piece *piece, enum err err, const char *why)
 {
     piece->result->error_code = err_wire(err);
     if (err)
-        piece->result->error_message = SLICE(why ?: err_text(err));
+        piece->result->error_message = refusal_message(err, why);
     loop_return(&piece->call);
 }
 

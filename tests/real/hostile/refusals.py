@@ -33,7 +33,7 @@ def faults(response):
     """Yields what is wrong with the response's messages."""
     for code, message in errors(response):
         name, sentence = ERRORS[code]
-        if not message:
+        if message == "" or (message or "").endswith(sentence):
+            yield f"{name} has a message that hides the client's own text, and says no more"
+        elif VAGUE.fullmatch(name) and not message:
             yield f"{name} has no message"
-        elif VAGUE.fullmatch(name) and message.endswith(sentence):
-            yield f"{name} has only its own sentence"

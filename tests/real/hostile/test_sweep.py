@@ -116,8 +116,8 @@ def test_extreme_requests_are_cheap(shared_sweep, api):
 @pytest.mark.xdist_group("sweep")
 @pytest.mark.parametrize("api", [api for api in APIS if refusals.has_message_field(api)])
 def test_each_refusal_gives_its_reason(shared_sweep, api):
-    """Whichever field of a request is wrong, and whether or not its user has rights, each error has a message if the response has a field
-    for one. If the error is vague, the message says more than the error's own sentence."""
+    """Whichever field of a request is wrong, and whether or not its user has rights, a vague error has a message if the response has a
+    field for one. No message only repeats its code, because applications match the text that their client has for that code."""
     findings = {}
     for target in map(shared_sweep.with_rights, targets(api)):
         for name, change in shared_sweep.cases(target, [3]):
@@ -137,7 +137,7 @@ def test_a_denial_names_the_right_and_nothing_hidden(shared_sweep):
     topic_id = base64.urlsafe_b64encode(world.topic_id).decode().rstrip("=")
 
     def denials(api, version, **fields):
-        return [message.partition(";")[0] for _, message in refusals.errors(client.call(api, version, **fields))]
+        return [message.partition(";")[0].partition(" authorization failed. ")[2] for _, message in refusals.errors(client.call(api, version, **fields))]
 
     def lacks(right, *resources):
         return [f"User:nobody lacks the right {right} on the {resource}" for resource in resources]
@@ -158,13 +158,12 @@ def test_a_denial_names_the_right_and_nothing_hidden(shared_sweep):
 @pytest.mark.no_sanitizer
 @pytest.mark.xdist_group("sweep")
 def test_messages_do_not_multiply_a_long_name(shared_sweep):
-    """A request that is refused for each of 49,000 partitions gets its response, with a message for each. Only the first thousand repeat
-    the topic's name."""
+    """A request that is refused for each of 49,000 partitions gets its response. Only the first thousand errors have a message, which
+    repeats the topic's name."""
     with messages.Client(shared_sweep.node.bootstrap, "nobody") as client:
         response = client.call("DescribeProducers", 0, Topics=[dict(Name="x" * 249, PartitionIndexes=list(range(49000)))])
     texts = [message for _, message in refusals.errors(response)]
-    assert len(texts) == 49000 and all(texts)
-    assert sum("x" * 249 in text for text in texts) == 1000
+    assert len(texts) == 49000 and all("x" * 249 in text for text in texts[:1000]) and not any(texts[1000:])
 
 
 def test_messages_leave_room_for_the_response(tmp_path):

@@ -168,7 +168,7 @@ static int add_voter(struct voting *w, const struct AddRaftVoterRequest *in)
 {
     const struct AddRaftVoterResponse *out = send_and_wait(w, in);
 
-    CHECK((out->error_code != 0) == (out->error_message.len > 0));
+    CHECK(out->error_message.len > 0 ? out->error_code != 0 : out->error_code != err_wire(E_INVALID_REQUEST));
     return out->error_code;
 }
 
@@ -181,7 +181,7 @@ static int remove_voter(struct voting *w, int id, struct uuid directory_id)
     in->voter_id = id;
     in->voter_directory_id = directory_id;
     out = send_and_wait(w, in);
-    CHECK((out->error_code != 0) == (out->error_message.len > 0));
+    CHECK(out->error_message.len > 0 ? out->error_code != 0 : out->error_code != err_wire(E_INVALID_REQUEST));
     return out->error_code;
 }
 

@@ -41,6 +41,10 @@ struct copy {
     struct image_slot *slot;
     struct msg adopted_msg; /* tells the control loop that the slot's loop has adopted the image */
     struct msg back;        /* returns this struct to the control loop, after `adopted_msg` */
+    /* A loop skips no first image, because the broker has found its partitions by that image, and has to see
+     * what is deleted afterwards. If a newer copy takes the first one's place in the slot, `first` points to it. */
+    bool is_first;
+    struct copy *first;
     int holds; /* the calls of slot_hold() that aren't released yet; only the slot's loop counts */
 };
 
@@ -124,20 +128,29 @@ void slot_release(struct image_slot *s, struct published *p)
         copy_return(c);
 }
 
-/* Switches the loop to the newest image in its slot. The old image goes back to the control loop once no
- * request holds it. */
-static void slot_adopt(struct msg *msg)
+/* Switches the loop to another image. The old image goes back to the control loop once no request holds it. */
+static void switch_image(struct image_slot *s, struct published *now)
 {
-    struct image_slot *s = container_of(msg, struct image_slot, adopt);
-    struct published *now = atomic_exchange_explicit(&s->newest, NULL, memory_order_acq_rel);
     struct published *old = s->now;
 
-    ASSERT(now);
     s->now = now;
     s->adopted(s, old, now);
     report_adopted(container_of(now, struct copy, pub));
     if (old && container_of(old, struct copy, pub)->holds == 0)
         copy_return(container_of(old, struct copy, pub));
+}
+
+static void slot_adopt(struct msg *msg)
+{
+    struct image_slot *s = container_of(msg, struct image_slot, adopt);
+    struct published *now = atomic_exchange_explicit(&s->newest, NULL, memory_order_acq_rel);
+
+    ASSERT(now);
+    struct copy *first = container_of(now, struct copy, pub)->first;
+
+    if (first)
+        switch_image(s, &first->pub);
+    switch_image(s, now);
 }
 
 /* ---- settings ---- */
@@ -208,7 +221,7 @@ static void config_renew(struct publisher *p, const struct image *image)
 }
 
 /* Puts the image into the slot. If the slot's loop hasn't taken the previous image yet, the loop skips that
- * image, and the message that is already posted adopts this one. */
+ * image, unless it is the first, and the message that is already posted adopts this one. */
 static void publish_to_slot(struct publisher *p, struct image_slot *slot, struct image *image)
 {
     struct copy *c = heap_alloc(p->node->heap, sizeof(*c));
@@ -221,12 +234,20 @@ static void publish_to_slot(struct publisher *p, struct image_slot *slot, struct
     c->pub.image = image;
     c->pub.config = publisher_config(p);
     c->pub.possible_restores = p->possible_restores;
-    struct published *stale = atomic_exchange_explicit(&slot->newest, &c->pub, memory_order_acq_rel);
+    c->is_first = !p->last;
+    struct published *waiting = atomic_load(&slot->newest);
+    struct copy *stale;
 
-    if (stale)
-        copy_free(container_of(stale, struct copy, pub));
-    else
+    do {
+        stale = waiting ? container_of(waiting, struct copy, pub) : NULL;
+        c->first = stale ? stale->first : NULL;
+        if (stale && stale->is_first)
+            c->first = stale;
+    } while (!atomic_compare_exchange_strong(&slot->newest, &waiting, &c->pub));
+    if (!stale)
         loop_post_quietly(slot->loop, &slot->adopt, slot_adopt);
+    else if (!stale->is_first)
+        copy_free(stale);
 }
 
 /* Wakes the loops that have an image waiting in their slot. Without `all`, only loops that serve requests are
@@ -353,6 +374,8 @@ void publisher_drop(struct publisher *p)
     each_value (slot, p->slots) {
         struct published *left = atomic_exchange_explicit(&slot->newest, NULL, memory_order_acq_rel);
 
+        if (left && container_of(left, struct copy, pub)->first)
+            copy_free(container_of(left, struct copy, pub)->first);
         if (left)
             copy_free(container_of(left, struct copy, pub));
         if (slot->now)

@@ -1,7 +1,7 @@
 /* A metadata image reaches every loop before any response that depends on it. */
 #include "broker/api/handlers.h"
 #include "broker/control/controller/control.h"
-#include "broker/node/node.h"
+#include "broker/node/publisher.h"
 #include "metadata/decide/decide.h"
 #include "proto/schema/CreateTopics.h"
 #include "tests/unit/broker/support/node_world.h"
@@ -109,6 +109,8 @@ struct idle_loop {
     struct image_slot slot;
     int adopted;
     int64_t offset;
+    struct publisher *publisher; /* only if the test has its own */
+    struct free_list garbage;
 };
 
 static void idle_loop_adopted(struct image_slot *slot, const struct published *old,
@@ -153,6 +155,38 @@ TEST(publisher, idle_threads_are_not_woken_for_each_metadata_change)
     }
     CHECK(sim_run(w->sim, has_newest, &r, SOON_NS));
     CHECK(r.adopted > 0 && r.adopted < TOPICS / 2);
+    node_world_crash(w, SIM_PROCESS); /* nobody stops this loop */
+    node_world_drop(w);
+}
+
+static void publish_three_images(struct loop *loop, void *arg)
+{
+    struct idle_loop *r = arg;
+
+    r->publisher = publisher_new(r->node, loop, &r->garbage, r->node->config);
+    publisher_add_slot(r->publisher, &r->slot, r->loop, false, idle_loop_adopted);
+    for (int offset = 1; offset <= 3; offset++) {
+        struct image *image = image_new(&r->garbage);
+
+        image->offset = offset;
+        image_seal(image);
+        publisher_publish(r->publisher, image);
+        image_unref(image, &r->garbage);
+    }
+}
+
+/* A loop that starts late skips images, but not the first. It would otherwise miss that a topic was deleted during the start. */
+TEST(publisher, a_loop_skips_no_first_image)
+{
+    struct node_world *w = node_world_new(3, 1, NULL, 0);
+    struct node *n = w->whole->node;
+    struct idle_loop r = {.node = n, .loop = loop_start(n->io, LOOP_DISK, "late")};
+
+    free_list_init(&r.garbage, n->heap);
+    CHECK(sim_call(w->sim, n->io, LOOP_DISK, publish_three_images, &r));
+    node_run(w, 100);
+    CHECK_EQ(r.adopted, 2);
+    CHECK_EQ(r.offset, 3);
     node_world_crash(w, SIM_PROCESS); /* nobody stops this loop */
     node_world_drop(w);
 }

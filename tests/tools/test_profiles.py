@@ -52,7 +52,8 @@ def test_every_command_that_takes_an_address_takes_a_profile():
 
 
 def test_a_path_comes_before_the_profile_of_the_environment(prod, monkeypatch):
-    monkeypatch.setenv("WEIR_PROFILE", "prod")
+    weir("profiles", "add", "down", "-b", "127.0.0.1:1")
+    monkeypatch.setenv("WEIR_PROFILE", "down")
     assert "orders" in weir("metadata", "shell", prod.data, input="ls /image/topics/byName\n").stdout
 
 

@@ -28,6 +28,15 @@ enum replica_state replica_state(const struct image *i, const struct image_parti
     return REPLICA_ONLINE;
 }
 
+bool broker_has_dir_online(const struct image_broker *b, struct uuid dir)
+{
+    if (uuid_eq(dir, DIR_UNASSIGNED) || uuid_is_zero(dir))
+        return true;
+    if (uuid_eq(dir, DIR_LOST))
+        return false;
+    return b->reg.dirs.n == 0 || uuids_have(b->reg.dirs, dir);
+}
+
 const char *partition_state_name(enum partition_state s)
 {
     static const char *const names[] = {[PARTITION_NONEXISTENT] = "Nonexistent",

@@ -20,5 +20,8 @@ enum replica_state { REPLICA_NONEXISTENT, REPLICA_NEW, REPLICA_ONLINE, REPLICA_O
 /* Returns the state of the partition. If `p` is NULL, the state is PARTITION_NONEXISTENT. */
 enum partition_state partition_state(const struct image *i, const struct image_partition *p);
 enum replica_state replica_state(const struct image *i, const struct image_partition *p, int32_t broker);
+/* Returns false if the broker's log directory `dir` has failed. A directory that isn't assigned yet counts as
+ * online, and so does any directory of a broker that registers none. */
+bool broker_has_dir_online(const struct image_broker *b, struct uuid dir);
 const char *partition_state_name(enum partition_state s); /* returns a name such as "Online" */
 const char *replica_state_name(enum replica_state s);

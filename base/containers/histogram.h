@@ -23,4 +23,5 @@ static inline void histogram_add(struct histogram *h, int64_t ns)
     h->sum_ns += (uint64_t)ns;
 }
 
+uint64_t histogram_count(const struct histogram *h);
 void histogram_merge(struct histogram *to, const struct histogram *from);

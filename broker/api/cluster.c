@@ -8,6 +8,7 @@
 #include "broker/node/node.h"
 #include "broker/services/registry/registry_port.h"
 #include "metadata/features.h"
+#include "metadata/states.h"
 #include "proto/schema/DescribeCluster.h"
 
 static const struct endpoint *endpoint_named(const struct endpoint *v, int32_t n, struct slice listener)
@@ -78,17 +79,6 @@ int32_t cluster_controller(const struct cluster_view *c, struct request *r)
 
 /* ---- partitions ---- */
 
-/* Returns false if a replica's log directory has failed. A directory that isn't assigned yet counts as
- * online, and so does any directory of a broker that registers none. */
-static bool is_dir_online(const struct image_broker *b, const struct uuid *dir)
-{
-    if (uuid_eq(*dir, DIR_UNASSIGNED) || uuid_is_zero(*dir))
-        return true;
-    if (uuid_eq(*dir, DIR_LOST))
-        return false;
-    return b->reg.dirs.n == 0 || uuids_have(b->reg.dirs, *dir);
-}
-
 static bool is_replica_offline(const struct cluster_view *c, struct ids replicas, struct uuids dirs,
                                int32_t i)
 {
@@ -96,7 +86,7 @@ static bool is_replica_offline(const struct cluster_view *c, struct ids replicas
 
     if (!node_alive(n))
         return true;
-    return i < dirs.n && !is_dir_online(n->broker, &dirs.v[i]);
+    return i < dirs.n && !broker_has_dir_online(n->broker, dirs.v[i]);
 }
 
 static struct ids list_offline_replicas(const struct cluster_view *c, struct arena *arena,

@@ -66,6 +66,8 @@ static void report_loss(const struct comparison *c, const struct image_topic *to
             TRACE(io, elected_after_power_cut, STR(topic->name), index, after->leader);
         return;
     }
+    if (has_new_leader) /* only one node reports the election, but each controller's metrics count it */
+        TRACE(io, unclean_election_seen, STR(topic->name), index, after->leader);
     /* Until a leader has recovered from its unclean election, unclean_epoch rises with each leader epoch. */
     if (!is_reporter(c, after) || (before->recovering && !has_new_leader))
         return;

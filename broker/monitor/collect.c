@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/containers/vector.h"
 #include "base/trace.h"
+#include "broker/api/records/fetch_session.h"
 #include "broker/control/controller/control.h"
 #include "broker/control/registration/health_reports.h"
 #include "broker/data/replica/partitions.h"
@@ -21,6 +22,7 @@
 #include "broker/services/registry/registry_port.h"
 #include "cluster/balancer_status.h"
 #include "cluster/findings.h"
+#include "metadata/states.h"
 #include <stdio.h>
 
 enum {
@@ -61,7 +63,9 @@ struct share {
     /* filled in by a loop with connections */
     struct net_counts counts; /* without the topics */
     int64_t connections;
-    VECTOR(struct topic_reads) reads;
+    int queued_requests;
+    VECTOR(struct topic_row) topics;
+    VECTOR(struct listener_numbers) listeners; /* only the acceptor's loop has some */
     struct certificates certificates; /* only the loops of the acceptor and of the registry have some */
 
     /* filled in by a serving loop */
@@ -69,6 +73,9 @@ struct share {
     struct follower_numbers followers[FOLLOWERS_MAX];
     int n_followers;
     uint64_t replicated_bytes;
+    int64_t max_lag_behind_leader;
+    int fetch_sessions;
+    uint64_t fetch_sessions_evicted;
     struct scrub_numbers scrub;
     struct damage_numbers damage;
     bool offline[DIRS_MAX];
@@ -180,8 +187,9 @@ static void collect_loaded_partition(struct share *s, const struct partition *p,
     out->end = partition_end(p);
     out->hw = r->hw;
     out->size = partition_size(p);
-    out->received_bytes = partition_received(p).bytes;
-    out->received_records = partition_received(p).records;
+    out->is_loaded = true;
+    out->received_bytes = partition_received_bytes(p);
+    s->max_lag_behind_leader = max(s->max_lag_behind_leader, partition_lag_behind_leader(p));
     out->n = (uint8_t)(r->n + 1);
     out->isr = (uint8_t)replication_isr_size(r);
     out->min = (uint8_t)r->min_isr;
@@ -212,7 +220,7 @@ static void collect_unloaded_partition(const struct share *s, const struct store
 static void partition_add(struct share *s, const struct stored_summary *stored)
 {
     const struct partition_numbers *last = s->partitions.n ? &s->partitions.v[s->partitions.n - 1] : NULL;
-    struct partition_numbers row = {.index = stored->index};
+    struct partition_numbers row = {.index = stored->index, .is_offline = stored->is_offline};
 
     /* Consecutive rows of a topic share one copy of its name. topics_merge() relies on that to skip
      * lookups. */
@@ -247,6 +255,8 @@ static void collect_on_serving_loop(struct share *s)
 
     s->at = 0;
     s->replicated_bytes = partitions_replicated_bytes(s->owner->partitions);
+    s->fetch_sessions = fetch_sessions_count(s->net->sessions);
+    s->fetch_sessions_evicted = fetch_sessions_evicted(s->net->sessions);
     s->scrub = store_scrub_numbers(s->owner->store);
     s->damage.found = partitions_damage_found(s->owner->partitions) + s->scrub.restored;
     for (int i = 0; i < n_dirs && i < DIRS_MAX; i++) {
@@ -257,21 +267,30 @@ static void collect_on_serving_loop(struct share *s)
     loop_post(s->loop, &s->msg, collect_partitions);
 }
 
-/* Copies the next few topics' counts of bytes read. A serving loop then goes on with its partitions. */
-static void collect_topic_reads(struct msg *msg)
+/* Copies the next few topics' counts. A serving loop then goes on with its partitions. */
+static void collect_topic_counts(struct msg *msg)
 {
     struct share *s = container_of(msg, struct share, msg);
     struct net_counts *from = net_counts(s->net->net);
-    struct topic_reads *t = NULL;
+    struct topic_row *t = NULL;
 
     for (int i = 0; i < STEP_ROWS && (t = map_next(&from->topics, &s->at)); i++)
-        *vector_add(&s->arena, &s->reads) = *t;
+        *vector_add(&s->arena, &s->topics) = *t;
     if (t)
-        loop_post(s->loop, msg, collect_topic_reads);
+        loop_post(s->loop, msg, collect_topic_counts);
     else if (s->owner)
         collect_on_serving_loop(s);
     else
         loop_return(&s->msg);
+}
+
+static void collect_listeners(struct share *s)
+{
+    struct listener_numbers l;
+
+    for (int i = 0; listener_connections(s->of->node->net_shared, i, &l.name, &l.connections); i++)
+        *vector_add(&s->arena, &s->listeners) = l;
+    s->certificates = certificates_collect(s->of->node, &s->arena);
 }
 
 static void collect_on_net_loop(struct msg *msg)
@@ -288,11 +307,12 @@ static void collect_on_net_loop(struct msg *msg)
     s->counts.apis.v = (void *)arena_copy(&s->arena, apis).p;
     s->counts.errors.v = (void *)arena_copy(&s->arena, errors).p;
     s->connections = net_connections(s->net->net);
+    s->queued_requests = net_queued_requests(s->net->net);
     if (s->net->index == ACCEPTOR_LOOP)
-        s->certificates = certificates_collect(s->of->node, &s->arena);
+        collect_listeners(s);
     if (s->registry_port && s->registry_port->net == s->net)
         certificates_add_port(&s->certificates, &s->arena, s->registry_port);
-    collect_topic_reads(msg);
+    collect_topic_counts(msg);
 }
 
 /* ---- merging, on the monitor's loop ---- */
@@ -337,6 +357,14 @@ static void merge_request_counts(struct collection *c, const struct share *s)
         }
         to->n += from->n;
     }
+    each_value (listener, s->listeners)
+        *vector_add(&c->arena, &n->listeners) = listener;
+    topic_counts_merge(&n->all_topics, &s->counts.all_topics);
+    n->queued_requests += s->queued_requests;
+    n->produces_in_progress += s->counts.produces_in_progress;
+    n->fetches_in_progress += s->counts.fetches_in_progress;
+    n->fetch_sessions += s->fetch_sessions;
+    n->fetch_sessions_evicted += s->fetch_sessions_evicted;
     n->connections += s->connections;
     n->connections_made += s->counts.connections;
     n->received_bytes += s->counts.received_bytes;
@@ -369,6 +397,7 @@ static void merge_replicas(struct numbers *n, const struct share *s)
     damage_numbers_merge(&n->damage, &s->damage);
     backlog_numbers_merge(&n->backlog, &s->backlog);
     n->replicated_bytes += s->replicated_bytes;
+    n->max_lag_behind_leader = max(n->max_lag_behind_leader, s->max_lag_behind_leader);
     n->scrubbed_bytes += s->scrub.bytes;
     for (int i = 0; i < s->syncs.n; i++) {
         histogram_merge(&n->syncs[i].flushes, &s->syncs.v[i].flushes);
@@ -385,22 +414,21 @@ static int count_adding(const struct image *image, const struct partition_number
     return ip ? ip->n_adding : 0;
 }
 
-/* Links the partition into its topic's list, and adds it to the sums. Apart from the size, only a partition
- * that this broker leads counts, so that the brokers' metrics can be added up. */
+/* Links the partition into its topic's list, and adds it to the sums. The sums about the ISR have only the
+ * partitions that this broker leads, so that the brokers' metrics can be added up. */
 static void add_partition_to_totals(struct numbers *n, struct topic_numbers *t, struct partition_numbers *p)
 {
     p->next = t->replicas ? t->first : -1;
     t->first = (int32_t)(p - n->partitions);
     t->replicas++;
     t->size += p->size;
+    n->offline_replicas += p->is_offline;
     if (!p->leads)
         return;
     const bool is_behind = p->isr < p->n && is_under_replicated(p->isr, p->n, count_adding(n->image, p));
     t->led++;
     t->under_replicated += is_behind;
     t->lag = max(p->lag, t->lag);
-    t->received_bytes += p->received_bytes;
-    t->received_records += p->received_records;
     n->led++;
     n->under_replicated += is_behind;
     n->under_min_isr += p->isr < p->min;
@@ -424,7 +452,7 @@ static struct topic_numbers *find_or_add_topic(struct collection *c, struct map 
 }
 
 /* Adds this broker's replicas of the topic that no serving loop has reported, because they have never been
- * used. */
+ * used, or their directory was offline at the start. */
 static void add_unused_partitions(struct collection *c, struct map *names, const struct image_topic *t)
 {
     struct numbers *n = &c->numbers;
@@ -432,6 +460,7 @@ static void add_unused_partitions(struct collection *c, struct map *names, const
     struct topic_numbers *known = map_get(names, t->name);
     bool *seen = known ? heap_alloc(heap, t->partitions.count) : NULL;
     struct image_partitions all = image_partitions_from(t, 0);
+    const struct image_broker *self = image_broker(n->image, n->node_id);
     const struct image_partition *ip;
 
     for (int i = known ? known->first : -1; i >= 0; i = n->partitions[i].next)
@@ -442,12 +471,14 @@ static void add_unused_partitions(struct collection *c, struct map *names, const
         if ((seen && seen[partition_index(ip)]) || !ids_has(partition_replicas(ip), n->node_id))
             continue;
         n->n_partitions++;
-        *p = (struct partition_numbers){.topic = t->name,
-                                        .index = partition_index(ip),
-                                        .leads = ip->leader == n->node_id,
-                                        .n = (uint8_t)ip->n_replicas,
-                                        .isr = (uint8_t)ip->n_isr,
-                                        .min = 1};
+        *p = (struct partition_numbers){
+            .topic = t->name,
+            .index = partition_index(ip),
+            .leads = ip->leader == n->node_id,
+            .n = (uint8_t)ip->n_replicas,
+            .isr = (uint8_t)ip->n_isr,
+            .min = 1,
+            .is_offline = self && !broker_has_dir_online(self, partition_dir_of(ip, n->node_id))};
         if (!known)
             known = find_or_add_topic(c, names, t->name);
         add_partition_to_totals(n, known, p);
@@ -455,8 +486,8 @@ static void add_unused_partitions(struct collection *c, struct map *names, const
     heap_free(heap, seen);
 }
 
-/* Adds the bytes that the loops have sent to their topics. The loops count by topic id. */
-static void merge_topic_reads(struct collection *c)
+/* Adds the loops' counts to their topics. The loops count by topic id. */
+static void merge_topic_counts(struct collection *c)
 {
     struct numbers *n = &c->numbers;
     struct map ids;
@@ -469,13 +500,11 @@ static void merge_topic_reads(struct collection *c)
 
         if (!s->back)
             continue;
-        each (reads, s->reads) {
-            struct topic_numbers *t = map_get(&ids, slice_of(&reads->topic_id, sizeof(struct uuid)));
+        each (row, s->topics) {
+            struct topic_numbers *t = map_get(&ids, slice_of(&row->topic_id, sizeof(struct uuid)));
 
-            if (t) {
-                t->read_bytes += reads->by_consumers;
-                t->replicated_bytes += reads->by_followers;
-            }
+            if (t)
+                topic_counts_merge(&t->counts, &row->counts);
         }
     }
     map_drop(&ids);
@@ -514,7 +543,7 @@ static void topics_merge(struct collection *c, int partitions)
         while ((it = image_topics_next(&topics)))
             add_unused_partitions(c, &names, it);
     }
-    merge_topic_reads(c);
+    merge_topic_counts(c);
     map_drop(&names);
 }
 
@@ -619,6 +648,8 @@ static void merge_shares(struct collection *c)
             const double cpu_seconds = s->owner ? (double)loop_cpu_ns(s->loop) / NS_PER_S : -1;
 
             add_loop(n, s->name, s->back ? s->waited_ns : COLLECT_NS, cpu_seconds);
+            n->n_serving_loops += s->owner != NULL;
+            n->serving_cpu_seconds += max(cpu_seconds, 0.0);
         }
         if (!s->back)
             continue;
@@ -837,7 +868,8 @@ static struct collection *collection_new(struct collector *of)
                                   .cluster_id = node->cluster_id,
                                   .image = c->held ? c->held->image : NULL,
                                   .config = c->held ? c->held->config : NULL,
-                                  .serves = config_is_broker(node->config)};
+                                  .serves = config_is_broker(node->config),
+                                  .is_controller = config_is_controller(node->config)};
     struct share *s = share_new(c, control_loop(node->control), "control");
 
     s->returned = request_loop_shares;

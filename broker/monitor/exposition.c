@@ -9,7 +9,7 @@
 #include <math.h>
 #include <stdio.h>
 
-enum metric_type { COUNTER, GAUGE, HISTOGRAM };
+enum metric_type { COUNTER, GAUGE, HISTOGRAM, UNTYPED };
 /* What a metric has one series for. The scope decides the series' labels. */
 enum metric_scope {
     NODE,
@@ -38,8 +38,19 @@ enum metric_scope {
     ACTIVITY,
     SHARE_GROUP,
     DELIVERY,
-    PARTITION
+    PARTITION,
+    /* The scopes of the rows with KAFKA_ONLY, whose labels are named as in Kafka. */
+    REQUEST,
+    VERSION,
+    QUANTILE,
+    PURGATORY,
+    FETCHER,
+    PROCESSOR,
+    RAFT_STATE
 };
+/* The nodes that have a metric in Kafka. Dashboards rely on that: Strimzi's counts the brokers by a metric
+ * that controllers lack. */
+enum kafka_nodes { NOT_IN_KAFKA, BROKERS, CONTROLLERS, ALL_NODES };
 
 enum metric_id {
 #define METRIC(name, ...) METRIC_##name,
@@ -53,11 +64,43 @@ static const struct metric {
     enum metric_type type;
     enum metric_scope scope;
     const char *help;
+    enum kafka_nodes kafka_nodes;
+    const char *kafka_name; /* NULL if the metric has only one name */
 } metrics[] = {
-#define METRIC(name, type, scope, help, mbean, value) {#name, type, scope, help},
+#define KAFKA(nodes, name) .kafka_nodes = nodes, .kafka_name = #name
+#define KAFKA_ONLY(nodes)  .kafka_nodes = nodes
+#define METRIC(id, type_, scope_, help_, mbean, value, ...)                                                  \
+    {.name = #id, .type = type_, .scope = scope_, .help = help_, __VA_ARGS__},
 #include "broker/monitor/metrics.def"
 #undef METRIC
 };
+
+/* The percentiles of Kafka's timers, as the exporter's rules label them. */
+static const struct quantile {
+    const char *label;
+    double value;
+} quantiles[] = {{"0.50", 0.5},  {"0.75", 0.75}, {"0.95", 0.95},
+                 {"0.98", 0.98}, {"0.99", 0.99}, {"0.999", 0.999}};
+enum { QUANTILES = sizeof(quantiles) / sizeof(quantiles[0]) };
+enum { PURGATORY_PRODUCE, PURGATORY_FETCH, PURGATORIES };
+
+/* Returns how many series each API has in a metric of that scope; 0 if the scope isn't about APIs. */
+static int series_per_api(enum metric_scope scope)
+{
+    switch (scope) {
+    case API:
+    case REQUEST:
+        return 1;
+    case PHASE:
+        return REQUEST_PHASES;
+    case VERSION:
+        return API_VERSIONS_MAX;
+    case QUANTILE:
+        return QUANTILES;
+    default:
+        return 0;
+    }
+}
 
 static const enum trace_id losses[] = {
 #define LOSS(row) TR_##row,
@@ -77,8 +120,6 @@ static int series_count(const struct exposition *e, enum metric_scope scope)
                           [FINDING] = e->findings.n,
                           [DECISION] = sizeof(losses) / sizeof(losses[0]),
                           [GIVEN_UP] = n->given_up.n,
-                          [API] = n->n_apis,
-                          [PHASE] = n->n_apis * REQUEST_PHASES,
                           [LISTENER] = n->certificates.rows.n,
                           [ERROR] = n->n_errors,
                           [LOOP] = n->n_loops,
@@ -90,14 +131,18 @@ static int series_count(const struct exposition *e, enum metric_scope scope)
                           [LEADER] = n->health.unreachable_leaders.n,
                           [LOST] = n->damage.n_lost,
                           [FLOOD] = n->health.floods.n,
-                          [TOPIC] = n->n_topics,
+                          [TOPIC] = n->n_topics + e->writes_kafka_names, /* Kafka's last series is the sum */
                           [GROUP] = n->n_groups,
                           [ACTIVITY] = n->n_activities,
                           [SHARE_GROUP] = n->share_groups.lags.n,
                           [DELIVERY] = n->share_groups.deliveries.n,
-                          [PARTITION] = e->partitions ? n->n_partitions : 0};
+                          [PARTITION] = e->partitions || e->writes_kafka_names ? n->n_partitions : 0,
+                          [PURGATORY] = PURGATORIES,
+                          [FETCHER] = 1,
+                          [PROCESSOR] = n->listeners.n,
+                          [RAFT_STATE] = 1};
 
-    return counts[scope];
+    return series_per_api(scope) > 0 ? n->n_apis * series_per_api(scope) : counts[scope];
 }
 
 /* The value of one series. A series is left out if its number is NAN, or its histogram NULL. */
@@ -107,6 +152,7 @@ union value {
 };
 #define VALUE_OF_COUNTER   number
 #define VALUE_OF_GAUGE     number
+#define VALUE_OF_UNTYPED   number
 #define VALUE_OF_HISTOGRAM histogram
 
 static const struct histogram *if_used(const struct histogram *h)
@@ -118,6 +164,12 @@ static const struct histogram *if_used(const struct histogram *h)
 static double if_known(int64_t expiry)
 {
     return expiry == INT64_MAX ? (double)NAN : (double)expiry;
+}
+
+/* Returns NAN for 0, which leaves the series out. */
+static double if_any(uint64_t count)
+{
+    return count > 0 ? (double)count : (double)NAN;
 }
 
 static double count_lines(const struct numbers *n, enum trace_id id)
@@ -132,6 +184,24 @@ static bool carries_records(const struct api_counts *a)
     return a->key == API_Produce || a->origin == FETCH_OF_CONSUMER || a->origin == FETCH_OF_FOLLOWER;
 }
 
+static double count_offline_dirs(const struct numbers *n)
+{
+    int offline = 0;
+
+    for (int i = 0; i < n->n_dirs; i++)
+        offline += n->dirs[i].offline;
+    return offline;
+}
+
+static double count_log_syncs(const struct numbers *n)
+{
+    uint64_t syncs = 0;
+
+    for (int i = 0; i < n->n_dirs; i++)
+        syncs += histogram_count(&n->syncs[i].flushes) + histogram_count(&n->syncs[i].checkpoints);
+    return (double)syncs;
+}
+
 /* Returns the value of the series `i` of a metric. The expressions in metrics.def use the variables below, of
  * which only those of the metric's scope are set. */
 static union value series_value(const struct exposition *e, enum metric_id id, int i)
@@ -139,8 +209,8 @@ static union value series_value(const struct exposition *e, enum metric_id id, i
     const enum metric_scope scope = metrics[id].scope;
     const struct numbers *n = e->numbers;
     const struct cluster_counts *c = &e->cluster;
-    const int api = scope == PHASE ? i / REQUEST_PHASES : i;
-    const struct api_counts *a = scope == API || scope == PHASE ? &n->apis[api] : NULL;
+    const struct recent_numbers *recent = &e->recent;
+    const struct api_counts *a = series_per_api(scope) > 0 ? &n->apis[i / series_per_api(scope)] : NULL;
     const struct histogram *phase = scope == PHASE ? &a->phases[i % REQUEST_PHASES] : NULL;
     const struct error_counts *err = scope == ERROR ? &n->errors[i] : NULL;
     const struct loop_numbers *l = scope == LOOP ? &n->loops[i] : NULL;
@@ -149,7 +219,8 @@ static union value series_value(const struct exposition *e, enum metric_id id, i
     const struct follower_numbers *f = scope == FOLLOWER ? &n->followers[i] : NULL;
     const struct lost_range *r = scope == LOST ? &n->damage.lost[i] : NULL;
     const struct flood *fl = scope == FLOOD ? &n->health.floods.v[i] : NULL;
-    const struct topic_numbers *t = scope == TOPIC ? &n->topics[i] : NULL;
+    const struct topic_numbers *t = scope == TOPIC && i < n->n_topics ? &n->topics[i] : NULL;
+    const struct topic_counts *tc = t ? &t->counts : &n->all_topics;
     const struct group_numbers *g = scope == GROUP ? &n->groups[i] : NULL;
     const struct group_activity *ga = scope == ACTIVITY ? &n->activities[i] : NULL;
     const struct group_numbers *sg = scope == SHARE_GROUP ? &n->share_groups.lags.v[i] : NULL;
@@ -157,7 +228,7 @@ static union value series_value(const struct exposition *e, enum metric_id id, i
     const struct partition_numbers *p = scope == PARTITION ? &n->partitions[i] : NULL;
 
     switch (id) {
-#define METRIC(name, type, scope, help, mbean, expression)                                                   \
+#define METRIC(name, type, scope, help, mbean, expression, ...)                                              \
     case METRIC_##name:                                                                                      \
         return (union value){.VALUE_OF_##type = expression};
 #include "broker/monitor/metrics.def"
@@ -220,13 +291,13 @@ static struct slice api_name(int16_t key)
     return SLICE(proto_api(key)->name);
 }
 
-static void write_api_label(struct bytes *to, const struct api_counts *a)
+static void write_api_label(struct bytes *to, const char *label, const struct api_counts *a)
 {
     static const char *const fetches[] = {[FETCH_OF_CONSUMER] = "FetchConsumer",
                                           [FETCH_OF_FOLLOWER] = "FetchFollower",
                                           [FETCH_OF_METADATA] = "FetchMetadata"};
 
-    prometheus_write_label(to, "api", a->origin == NO_FETCH ? api_name(a->key) : SLICE(fetches[a->origin]));
+    prometheus_write_label(to, label, a->origin == NO_FETCH ? api_name(a->key) : SLICE(fetches[a->origin]));
 }
 
 static const char *const phase_names[REQUEST_PHASES] = {[TIME_QUEUE] = "queue",
@@ -235,6 +306,45 @@ static const char *const phase_names[REQUEST_PHASES] = {[TIME_QUEUE] = "queue",
                                                         [TIME_IDLE] = "idle",
                                                         [TIME_RESPONSE_QUEUE] = "response_queue",
                                                         [TIME_SEND] = "send"};
+
+static const char *raft_state(const struct numbers *n)
+{
+    if (n->quorum.leader < 0)
+        return "unattached";
+    if (n->quorum.leader == n->node_id)
+        return "leader";
+    return quorum_view_voter(&n->quorum, n->node_id) >= 0 ? "follower" : "observer";
+}
+
+static void write_kafka_labels(const struct numbers *n, enum metric_scope scope, int i, struct bytes *to)
+{
+    if (series_per_api(scope) > 0)
+        write_api_label(to, "request", &n->apis[i / series_per_api(scope)]);
+    switch (scope) {
+    case VERSION:
+        write_number_label(to, "version", i % API_VERSIONS_MAX);
+        break;
+    case QUANTILE:
+        prometheus_write_label(to, "quantile", SLICE(quantiles[i % QUANTILES].label));
+        break;
+    case PURGATORY:
+        prometheus_write_label(to, "delayedOperation",
+                               i == PURGATORY_PRODUCE ? SLICE("Produce") : SLICE("Fetch"));
+        break;
+    case FETCHER:
+        prometheus_write_label(to, "clientId", SLICE("Replica"));
+        break;
+    case PROCESSOR:
+        prometheus_write_label(to, "listener", SLICE(n->listeners.v[i].name));
+        write_number_label(to, "networkProcessor", 0);
+        break;
+    case RAFT_STATE:
+        prometheus_write_label(to, "current_state", SLICE(raft_state(n)));
+        break;
+    default:
+        break;
+    }
+}
 
 /* Writes the labels of the scopes that are about topics, partitions and groups. */
 static void write_name_labels(const struct exposition *e, enum metric_scope scope, int i, struct bytes *to)
@@ -255,7 +365,8 @@ static void write_name_labels(const struct exposition *e, enum metric_scope scop
         write_flood_labels(to, &n->health.floods.v[i]);
         break;
     case TOPIC:
-        prometheus_write_label(to, "topic", n->topics[i].name);
+        if (i < n->n_topics)
+            prometheus_write_label(to, "topic", n->topics[i].name);
         break;
     case GROUP:
         write_group_labels(to, n->groups[i].group, n->groups[i].topic);
@@ -274,7 +385,7 @@ static void write_name_labels(const struct exposition *e, enum metric_scope scop
         write_number_label(to, "partition", n->partitions[i].index);
         break;
     default:
-        break;
+        write_kafka_labels(n, scope, i, to);
     }
 }
 
@@ -297,10 +408,10 @@ static void write_labels(const struct exposition *e, enum metric_scope scope, in
         prometheus_write_label(to, "decision", SLICE(trace_name(losses[i])));
         break;
     case API:
-        write_api_label(to, &n->apis[i]);
+        write_api_label(to, "api", &n->apis[i]);
         break;
     case PHASE:
-        write_api_label(to, &n->apis[i / REQUEST_PHASES]);
+        write_api_label(to, "api", &n->apis[i / REQUEST_PHASES]);
         prometheus_write_label(to, "phase", SLICE(phase_names[i % REQUEST_PHASES]));
         break;
     case LISTENER:
@@ -336,15 +447,33 @@ static void write_labels(const struct exposition *e, enum metric_scope scope, in
     }
 }
 
+/* Returns the name that the current metric has in this walk over metrics.def, or NULL if the walk leaves the
+ * metric out. */
+static const char *current_name(const struct exposition *e)
+{
+    const struct metric *m = &metrics[e->metric];
+    const bool is_kafka_only = m->kafka_nodes != NOT_IN_KAFKA && !m->kafka_name;
+    const bool is_on_this_node[] = {[NOT_IN_KAFKA] = false,
+                                    [BROKERS] = e->numbers->serves,
+                                    [CONTROLLERS] = e->numbers->is_controller,
+                                    [ALL_NODES] = true};
+
+    if (!e->writes_kafka_names)
+        return is_kafka_only ? NULL : m->name;
+    if (!is_on_this_node[m->kafka_nodes])
+        return NULL;
+    return is_kafka_only ? m->name : m->kafka_name;
+}
+
 /* Writes the name and the labels of the current series. More labels may follow. */
 static void begin_line(const struct exposition *e, const char *suffix, struct bytes *to)
 {
-    const struct metric *m = &metrics[e->metric];
+    const char *name = current_name(e);
 
-    bytes_add(to, m->name, strlen(m->name));
+    bytes_add(to, name, strlen(name));
     bytes_add(to, suffix, strlen(suffix));
     bytes_add(to, "{", 1);
-    write_labels(e, m->scope, e->at, to);
+    write_labels(e, metrics[e->metric].scope, e->at, to);
 }
 
 /* Closes the labels, or removes the opening brace if the series has none, and writes the value. */
@@ -395,19 +524,21 @@ struct exposition exposition_begin(const struct numbers *n, bool partitions)
     return (struct exposition){.numbers = n, .cluster = cluster_count(n->image), .partitions = partitions};
 }
 
-bool exposition_write_next(struct exposition *e, struct bytes *to, size_t len)
+/* Continues the walk over metrics.def until `to` has `end` bytes. Returns false when the walk is complete. */
+static bool write_rows(struct exposition *e, struct bytes *to, size_t end)
 {
-    static const char *const types[] = {[COUNTER] = "counter", [GAUGE] = "gauge", [HISTOGRAM] = "histogram"};
-    size_t end = to->len + len;
+    static const char *const types[] = {
+        [COUNTER] = "counter", [GAUGE] = "gauge", [HISTOGRAM] = "histogram", [UNTYPED] = "untyped"};
 
     for (; e->metric < METRIC_COUNT; e->metric++, e->at = 0) {
         const struct metric *m = &metrics[e->metric];
-        int n = series_count(e, m->scope);
+        const char *name = current_name(e);
+        const int n = name ? series_count(e, m->scope) : 0;
 
         if (to->len >= end)
             return true;
         if (e->at == 0 && n > 0)
-            bytes_printf(to, "# HELP %s %s\n# TYPE %s %s\n", m->name, m->help, m->name, types[m->type]);
+            bytes_printf(to, "# HELP %s %s\n# TYPE %s %s\n", name, m->help, name, types[m->type]);
         for (; e->at < n; e->at++) {
             /* A piece never ends before a metric's first series, or the next piece would repeat the HELP
              * line. */
@@ -417,4 +548,17 @@ bool exposition_write_next(struct exposition *e, struct bytes *to, size_t len)
         }
     }
     return false;
+}
+
+bool exposition_write_next(struct exposition *e, struct bytes *to, size_t len)
+{
+    const size_t end = to->len + len;
+
+    if (write_rows(e, to, end))
+        return true;
+    if (!e->has_kafka_names || e->writes_kafka_names)
+        return false;
+    e->writes_kafka_names = true;
+    e->metric = 0;
+    return write_rows(e, to, end);
 }

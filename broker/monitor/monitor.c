@@ -39,6 +39,7 @@ struct monitor {
     struct collector *collector; /* for /metrics and the status page */
     struct collector *pulse;     /* for /health: asks only the loops that never wait for a disk */
     struct collector *quick;     /* for `weir status`, which must not wait for a loop that hangs */
+    struct recent recent;
     struct lag_source lag_source;
     struct lag_watch *lag_watch;
     int group_reads; /* how many groups are being read for status pages */
@@ -96,6 +97,9 @@ static void on_metrics_collected(struct collect_wait *w, struct collection *c)
     lag_watch_report(m->lag_watch, &a->report.arena, &a->report.out);
     node_report_add_facts(&a->report, &m->net, &c->numbers);
     a->exposition = exposition_begin(&c->numbers, config_bool(m->node->config, C_metrics_partitions));
+    a->exposition.has_kafka_names = config_bool(m->node->config, C_metrics_kafka_names);
+    if (a->exposition.has_kafka_names)
+        a->exposition.recent = recent_update(&m->recent, &c->numbers, loop_now(m->loop), &a->report.arena);
     a->exposition.findings = own_findings_find(&a->report.arena, &c->numbers, &a->report.out);
     a->body = (struct http_body){.more = write_next_metrics, .end = free_metrics_response};
     http_respond_in_pieces(a->request, TEXT_METRICS, &a->body);
@@ -608,6 +612,7 @@ struct monitor *monitor_start(struct node *node, struct loop *control, const cha
     list_init(&m->recount.link);
     m->recount.fire = health_recount;
     port_init(&m->port, &m->net, host, at, security, routes);
+    recent_init(&m->recent, node->heap, loop_now(control));
     lag_source_init(&m->lag_source, &m->net);
     m->collector = collector_new(&m->net, &m->slot, &m->lag_source, COLLECT_ALL);
     m->pulse = collector_new(&m->net, &m->slot, NULL, COLLECT_PULSE);
@@ -731,5 +736,6 @@ void monitor_drop(struct monitor *m)
 {
     if (!m)
         return;
+    recent_drop(&m->recent);
     heap_free(m->node->heap, m);
 }

@@ -29,9 +29,10 @@ struct partition_numbers {
     int64_t start; /* the log's start offset; `hw` and `end` are its high watermark and end offset */
     int64_t hw;
     int64_t end;
-    int64_t size; /* bytes on disk */
+    int64_t size;    /* bytes on disk; 0 unless `is_loaded` */
+    bool is_loaded;  /* the log has been used since the broker's start */
+    bool is_offline; /* the replica's files, or its whole directory, can't be used */
     uint64_t received_bytes;
-    uint64_t received_records;
     int32_t next; /* index in numbers.partitions of the topic's next partition; -1 after the last */
 };
 
@@ -45,10 +46,7 @@ struct topic_numbers {
     int32_t under_replicated; /* under-replicated partitions among those that this broker leads */
     int64_t size;
     int64_t lag; /* the largest lag of a follower in any of the topic's partitions, in records */
-    uint64_t received_bytes;
-    uint64_t received_records;
-    uint64_t read_bytes;       /* bytes that consumers have read */
-    uint64_t replicated_bytes; /* bytes that followers have read */
+    struct topic_counts counts;
 };
 
 /* The lag of one follower, over all partitions that this broker leads. */
@@ -82,6 +80,12 @@ struct process_numbers {
     int64_t virtual_bytes;
     int files;
     int files_max;
+    double disk_read_bytes, disk_written_bytes; /* NAN if the kernel doesn't tell */
+};
+
+struct listener_numbers {
+    const char *name;
+    int connections;
 };
 
 struct event_numbers {
@@ -182,8 +186,9 @@ enum { LOOPS_MAX = 256, FOLLOWERS_MAX = 128, DIRS_MAX = 65, EVENTS_MAX = 256 };
 struct numbers {
     int32_t node_id;
     const char *cluster_id;
-    const struct image *image;   /* NULL if the metadata isn't loaded yet */
-    bool serves;                 /* the node is a broker */
+    const struct image *image; /* NULL if the metadata isn't loaded yet */
+    bool serves;               /* the node is a broker */
+    bool is_controller;
     const struct config *config; /* the settings in force with `image` */
     struct quorum_view quorum;
     /* The node has known no active controller for a while; see control_lacks_quorum(). */
@@ -200,6 +205,8 @@ struct numbers {
 
     struct loop_numbers loops[LOOPS_MAX];
     int n_loops;
+    int n_serving_loops;
+    double serving_cpu_seconds; /* the sum over the serving loops */
     struct dir_numbers dirs[DIRS_MAX];
     int n_dirs;
     struct dir_syncs *syncs; /* the sync statistics of each directory, in the order of `dirs` */
@@ -218,6 +225,12 @@ struct numbers {
     uint64_t connections_made;
     uint64_t received_bytes;
     uint64_t sent_bytes;
+    VECTOR(struct listener_numbers) listeners;
+    int queued_requests; /* requests that wait for memory */
+    int produces_in_progress, fetches_in_progress;
+    int fetch_sessions;
+    uint64_t fetch_sessions_evicted;
+    struct topic_counts all_topics;
     struct telemetry_numbers telemetry;
 
     /* Partitions, sorted by topic and number. */
@@ -227,12 +240,13 @@ struct numbers {
     int n_topics;
     struct follower_numbers followers[FOLLOWERS_MAX];
     int n_followers;
-    uint64_t replicated_bytes; /* bytes that this broker has copied from leaders */
+    uint64_t replicated_bytes;     /* bytes that this broker has copied from leaders */
+    int64_t max_lag_behind_leader; /* in records, of the replica that is furthest behind */
     uint64_t scrubbed_bytes;
     /* Each event loop checks (scrubs) all its logs for damage from time to time. This is the oldest of the
      * times at which the loops last finished that check; 0 if some loop has never finished it. */
     int64_t scrub_completed_ms;
-    int led, under_replicated, under_min_isr, at_min_isr;
+    int led, under_replicated, under_min_isr, at_min_isr, offline_replicas;
     struct damage_numbers damage;
     struct backlog_numbers backlog;
     int64_t set_aside_bytes, set_aside_committed_bytes;

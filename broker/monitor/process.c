@@ -1,5 +1,6 @@
 #include "broker/monitor/process.h"
 #include "base/process_usage.h"
+#include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -37,6 +38,14 @@ static double stat_field(const char *text, int n)
 static double cpu_seconds_from_stat(const char *stat)
 {
     return (stat_field(stat, 14) + stat_field(stat, 15)) / TICKS_A_SECOND; /* user and system time */
+}
+
+/* Returns the number behind `key` in the text of /proc/self/io, or NAN if the text lacks the key. */
+static double io_field(const char *text, const char *key)
+{
+    const char *at = strstr(text, key);
+
+    return at ? strtod(at + strlen(key), NULL) : (double)NAN;
 }
 
 struct task_walk {
@@ -80,15 +89,18 @@ void process_read(struct io *io, struct process_reading *out)
 {
     const struct process_usage usage = io_process_usage(io);
     struct task_walk walk = {io, out};
-    char stat[FILE_BYTES];
+    char stat[FILE_BYTES], disk[FILE_BYTES];
 
+    read_text(io, "/proc/self/io", disk);
     read_text(io, "/proc/self/stat", stat);
     out->process = (struct process_numbers){.cpu_seconds = usage.cpu_seconds,
                                             .virtual_bytes = (int64_t)stat_field(stat, 23),
                                             .resident_bytes = usage.resident_bytes,
                                             .start_time = (double)(usage.started_at_ms / 1000),
                                             .files = usage.files,
-                                            .files_max = io_files_max(io)};
+                                            .files_max = io_files_max(io),
+                                            .disk_read_bytes = io_field(disk, "\nread_bytes:"),
+                                            .disk_written_bytes = io_field(disk, "\nwrite_bytes:")};
     out->n_threads = 0;
     if (dir_list(io, "/proc/self/task", read_thread_cpu, &walk) != E_OK)
         out->n_threads = 0;

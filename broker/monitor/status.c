@@ -364,8 +364,8 @@ static int by_traffic(const void *a, const void *b)
 {
     const struct topic_numbers *x = *(const struct topic_numbers *const *)a;
     const struct topic_numbers *y = *(const struct topic_numbers *const *)b;
-    const uint64_t x_bytes = x->received_bytes + x->read_bytes;
-    const uint64_t y_bytes = y->received_bytes + y->read_bytes;
+    const uint64_t x_bytes = x->counts.received_bytes + x->counts.read_bytes;
+    const uint64_t y_bytes = y->counts.received_bytes + y->counts.read_bytes;
 
     if (x_bytes != y_bytes)
         return x_bytes > y_bytes ? -1 : 1;
@@ -376,9 +376,9 @@ static void topic_traffic_write(struct json *j, const struct topic_numbers *t)
 {
     json_text(j, "name", t->name);
     json_int(j, "size", t->size);
-    json_int(j, "in", (int64_t)t->received_bytes);
-    json_int(j, "records", (int64_t)t->received_records);
-    json_int(j, "out", (int64_t)t->read_bytes);
+    json_int(j, "in", (int64_t)t->counts.received_bytes);
+    json_int(j, "records", (int64_t)t->counts.received_records);
+    json_int(j, "out", (int64_t)t->counts.read_bytes);
 }
 
 static void traffic_write(struct json *j, const struct numbers *n)
@@ -452,9 +452,9 @@ void status_write_node(struct json *j, const struct numbers *n)
     for (int i = 0; i < n->n_errors; i++)
         errors += n->errors[i].n;
     for (int i = 0; i < n->n_topics; i++) {
-        in += n->topics[i].received_bytes;
-        out += n->topics[i].read_bytes;
-        records += n->topics[i].received_records;
+        in += n->topics[i].counts.received_bytes;
+        out += n->topics[i].counts.read_bytes;
+        records += n->topics[i].counts.received_records;
     }
     json_int(j, "id", n->node_id);
     json_str(j, "version", WEIR_VERSION_TEXT);

@@ -31,6 +31,7 @@ struct isr_change {
     struct serving_loop *sender;
     struct partition_id partition;
     int32_t leader_epoch, partition_epoch;
+    int32_t n_before; /* the size of the ISR that the proposal would replace */
     /* The result. */
     /* How the controller has responded. Kafka's controller sets both flags if the ISR is unchanged. */
     bool accepted, refused;

@@ -753,6 +753,15 @@ int net_connections(const struct net *net)
     return net->n_conns;
 }
 
+int net_queued_requests(const struct net *net)
+{
+    int n = 0;
+
+    list_each (it, &net->waiting)
+        n++;
+    return n;
+}
+
 struct net_counts *net_counts(struct net *net)
 {
     return &net->counts;

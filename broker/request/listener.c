@@ -392,6 +392,15 @@ bool listener_tls(const struct net_shared *s, int i, const char **name, const st
     return true;
 }
 
+bool listener_connections(const struct net_shared *s, int i, const char **name, int *n)
+{
+    if (i >= s->n_net_listeners)
+        return false;
+    *name = s->net_listeners[i].config->name;
+    *n = s->net_listeners[i].n_conns;
+    return true;
+}
+
 void listener_security_set(struct net_shared *s, const struct config_listener *l,
                            struct listener_security *to)
 {

@@ -98,6 +98,8 @@ void net_free(struct net *net); /* call it after net_stop() has finished */
  * been sent, or after grace_ns. Completes `call` (base/call.h) when no connection and no request is left. */
 void net_stop(struct net *net, int64_t grace_ns, struct msg *call);
 int net_connections(const struct net *net);
+/* Returns how many connections have a request that waits for memory before it is read. */
+int net_queued_requests(const struct net *net);
 struct net_counts *net_counts(struct net *net); /* returns the loop's request metrics (net_counts.h) */
 /* Drops the event loop's cached response, which is out of date. Call it when the loop has a new metadata
  * image or new settings. */
@@ -117,6 +119,9 @@ void listener_security_set(struct net_shared *s, const struct config_listener *l
 /* Gets the name of open listener number i, and the TLS context that its new connections use. *tls is NULL for
  * plain text. Returns false if there is no listener number i. */
 bool listener_tls(const struct net_shared *s, int i, const char **name, const struct tls_context **tls);
+/* Gets the name of open listener number i, and how many connections count towards its limit. Returns false if
+ * there is no listener number i. */
+bool listener_connections(const struct net_shared *s, int i, const char **name, int *n);
 /* Applies new values of the limits that may change while the node runs. Those limits are marked * in struct
  * net_limits. */
 void net_limits_set(struct net_shared *s, const struct net_limits *limits);

@@ -9,7 +9,7 @@ void net_counts_init(struct net_counts *c, struct heap *heap, uint64_t seed)
 
 void net_counts_drop(struct net_counts *c)
 {
-    map_each (struct topic_reads, t, &c->topics)
+    map_each (struct topic_row, t, &c->topics)
         heap_free(c->heap, t);
     map_drop(&c->topics);
     vector_drop(c->heap, &c->apis);
@@ -40,7 +40,8 @@ struct api_counts *net_counts_api(struct net_counts *c, int16_t key, enum fetch_
     return &c->apis.v[*at - 1];
 }
 
-void api_counts_add(struct api_counts *a, const struct stopwatch *stopped, int32_t throttle_ms)
+void api_counts_add(struct api_counts *a, int16_t version, const struct stopwatch *stopped,
+                    int32_t throttle_ms)
 {
     int64_t total = 0;
 
@@ -51,6 +52,8 @@ void api_counts_add(struct api_counts *a, const struct stopwatch *stopped, int32
     }
     histogram_add(&a->total, total);
     a->requests++;
+    if (version >= 0 && version < API_VERSIONS_MAX) /* ApiVersions gets a response in any version */
+        a->by_version[version]++;
     a->throttle_ms += (uint64_t)throttle_ms;
 }
 
@@ -60,6 +63,8 @@ void api_counts_merge(struct api_counts *to, const struct api_counts *from)
         histogram_merge(&to->phases[i], &from->phases[i]);
     histogram_merge(&to->total, &from->total);
     to->requests += from->requests;
+    for (int i = 0; i < API_VERSIONS_MAX; i++)
+        to->by_version[i] += from->by_version[i];
     to->throttle_ms += from->throttle_ms;
 }
 
@@ -84,7 +89,7 @@ void net_counts_add_error(struct net_counts *c, int16_t key, int16_t code)
 static void forget_deleted_topics(struct net_counts *c, const struct image *image)
 {
     for (int i = 0; i < 2; i++) {
-        struct topic_reads *t = map_next(&c->topics, &c->looked_at);
+        struct topic_row *t = map_next(&c->topics, &c->looked_at);
 
         if (!t)
             c->looked_at = 0;
@@ -93,21 +98,30 @@ static void forget_deleted_topics(struct net_counts *c, const struct image *imag
     }
 }
 
-void net_counts_add_read(struct net_counts *c, const struct image *image, const struct uuid *topic_id,
-                         size_t bytes, bool follower)
+void topic_counts_merge(struct topic_counts *to, const struct topic_counts *from)
 {
-    struct topic_reads *t = map_get(&c->topics, slice_of(topic_id, sizeof(*topic_id)));
+    to->produces += from->produces;
+    to->failed_produces += from->failed_produces;
+    to->received_bytes += from->received_bytes;
+    to->received_records += from->received_records;
+    to->rejected_bytes += from->rejected_bytes;
+    to->fetches += from->fetches;
+    to->failed_fetches += from->failed_fetches;
+    to->read_bytes += from->read_bytes;
+    to->replicated_bytes += from->replicated_bytes;
+}
 
-    if (bytes == 0)
-        return;
+void net_counts_add_to_topic(struct net_counts *c, const struct image *image, const struct uuid *topic_id,
+                             const struct topic_counts *more)
+{
+    struct topic_row *t = map_get(&c->topics, slice_of(topic_id, sizeof(*topic_id)));
+
     if (!t) {
         forget_deleted_topics(c, image);
         t = heap_alloc(c->heap, sizeof(*t));
         t->topic_id = *topic_id;
         (void)map_put(&c->topics, slice_of(&t->topic_id, sizeof(t->topic_id)), t);
     }
-    if (follower)
-        t->by_followers += bytes;
-    else
-        t->by_consumers += bytes;
+    topic_counts_merge(&t->counts, more);
+    topic_counts_merge(&c->all_topics, more);
 }

@@ -13,10 +13,12 @@
 /* Fetch is counted for each kind of reader, as if these were different APIs. */
 enum fetch_origin { NO_FETCH, FETCH_OF_CONSUMER, FETCH_OF_FOLLOWER, FETCH_OF_METADATA };
 
+enum { API_VERSIONS_MAX = 24 };
 struct api_counts {
     int16_t key;
     enum fetch_origin origin;
     uint64_t requests;
+    uint64_t by_version[API_VERSIONS_MAX];
     uint64_t throttle_ms;
     struct histogram total, phases[REQUEST_PHASES];
 };
@@ -29,11 +31,20 @@ struct error_counts {
     uint64_t n;
 };
 
-/* Bytes of records that were read from a topic. */
-struct topic_reads {
+/* What was written to a topic and read from it. As in Kafka, a request counts once for each of its
+ * partitions, and has "failed" only with an error that clients don't meet in normal operation. */
+struct topic_counts {
+    uint64_t produces, failed_produces;
+    uint64_t received_bytes, received_records;
+    uint64_t rejected_bytes; /* of batches that exceed max.message.bytes */
+    uint64_t fetches, failed_fetches;
+    uint64_t read_bytes;       /* by consumers */
+    uint64_t replicated_bytes; /* by followers */
+};
+
+struct topic_row {
     struct uuid topic_id;
-    uint64_t by_consumers;
-    uint64_t by_followers;
+    struct topic_counts counts;
 };
 
 enum { API_KEYS_MAX = 160, API_ROWS_MAX = API_KEYS_MAX + FETCH_OF_METADATA, ERROR_ROWS_MAX = 256 };
@@ -43,8 +54,11 @@ struct net_counts {
     /* By API key: the index of the API's entry in `apis`, plus one; 0 if the API has no entry. */
     uint8_t api_at[API_ROWS_MAX];
     VECTOR(struct error_counts) errors;
-    struct map topics;  /* id → struct topic_reads */
+    struct map topics;  /* id → struct topic_row */
     uint32_t looked_at; /* cursor in `topics`, for finding deleted topics */
+    /* The sums over all topics. They include deleted topics, so that they never fall. */
+    struct topic_counts all_topics;
+    int produces_in_progress, fetches_in_progress;
     uint64_t received_bytes;
     uint64_t sent_bytes;
     uint64_t connections; /* connections made since the node's start */
@@ -55,10 +69,12 @@ void net_counts_drop(struct net_counts *c);
 /* Returns the counters of an API, and adds them if the API has none yet. The pointer is valid until the next
  * call. */
 struct api_counts *net_counts_api(struct net_counts *c, int16_t key, enum fetch_origin origin);
-void api_counts_add(struct api_counts *a, const struct stopwatch *stopped, int32_t throttle_ms);
+void api_counts_add(struct api_counts *a, int16_t version, const struct stopwatch *stopped,
+                    int32_t throttle_ms);
 void api_counts_merge(struct api_counts *to, const struct api_counts *from);
 void net_counts_add_error(struct net_counts *c, int16_t key, int16_t code);
-/* Counts bytes that a consumer or a follower has read from a topic. `image` is the newest metadata of this
- * loop. */
-void net_counts_add_read(struct net_counts *c, const struct image *image, const struct uuid *topic_id,
-                         size_t bytes, bool follower);
+/* Adds `more` to the counts of a topic. The topic must exist or have existed, or else a client could add any
+ * number of rows. `image` is the newest metadata of this loop. */
+void net_counts_add_to_topic(struct net_counts *c, const struct image *image, const struct uuid *topic_id,
+                             const struct topic_counts *more);
+void topic_counts_merge(struct topic_counts *to, const struct topic_counts *from);

@@ -227,7 +227,8 @@ void request_count(struct net_request *q)
     struct net_counts *counts = &q->net->counts;
 
     request_enter_phase(r, r->stopwatch.phase);
-    api_counts_add(net_counts_api(counts, r->handler->key, r->fetch_origin), &r->stopwatch, q->paused_ms);
+    api_counts_add(net_counts_api(counts, r->handler->key, r->fetch_origin), r->version, &r->stopwatch,
+                   q->paused_ms);
     if (q->error)
         net_counts_add_error(counts, r->handler->key, q->error);
 }

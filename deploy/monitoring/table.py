@@ -15,16 +15,40 @@ LABELS = {"NODE": "", "BUCKET": "", "BALANCER": "",
           "CLUSTER": "cluster_id", "FINDING": "finding, and topic or group", "DECISION": "decision", "GIVEN_UP": "topic, partition",
           "FLOOD": "dir, topic, user", "STATE": "kind", "PHASE": "api, phase", "LISTENER": "listener",
           "GROUP": "group, topic", "ACTIVITY": "group",
-          "SHARE_GROUP": "group, topic", "DELIVERY": "group, topic", "PARTITION": "topic, partition"}
+          "SHARE_GROUP": "group, topic", "DELIVERY": "group, topic", "PARTITION": "topic, partition",
+          "REQUEST": "request", "VERSION": "request, version", "QUANTILE": "request, quantile", "PURGATORY": "delayedOperation",
+          "FETCHER": "clientId", "PROCESSOR": "listener, networkProcessor", "RAFT_STATE": "current_state"}
+NODES = {"BROKERS": "brokers", "CONTROLLERS": "controllers", "ALL_NODES": "all"}
 HEAD = """# Metrics
 
 <!-- `make docs` writes this page from broker/monitor/metrics.def. -->
 
 `http://HOST:9404/metrics` serves these metrics in Prometheus' text format; [Monitoring](monitoring.md) says how
 to collect them. `metrics.partitions=true` adds the metrics with the label `partition`. The last column names
-the MBeans of Apache Kafka that say the same.
+the MBeans of Apache Kafka that say the same. Some metrics can also have [Kafka's names](#kafkas-names).
 
 | metric | type | labels | what it says | Kafka's MBean |
+|---|---|---|---|---|
+"""
+KAFKA_HEAD = """
+## Kafka's names
+
+[`metrics.kafka.names=true`](monitoring.md#keep-kafkas-dashboards-and-alerts) adds these metrics. Their names, types and labels are those that Strimzi's rules for
+Prometheus' JMX exporter give Kafka's MBeans. Strimzi has left out the metrics of requests since its release 1.3, so those have the names of its earlier rules.
+Each metric with only the label `topic` also has a series without that label, for all topics. The metrics of partitions don't need `metrics.partitions`.
+
+These panels of Strimzi's dashboards stay empty:
+
+| dashboard | panels | why |
+|---|---|---|
+| Kafka, KRaft | JVM Memory Used, JVM GC Time, JVM GC Count, JVM Thread Count | weir has no JVM. `process_resident_memory_bytes` has its memory |
+| Kafka, KRaft | Memory Usage, CPU Usage | Kubernetes has these numbers, and the panels ask for a container named `kafka`. The chart's is named `weir` |
+| KRaft | Current Voted Leader, Metadata Records Commit Latency, and the four rates of the metadata topic's bytes, requests and responses | weir's Raft doesn't count these |
+
+The panel Available Disk Space, and Strimzi's alerts about disk space and containers, also get their numbers from Kubernetes. The two alerts about containers ask for the
+name `kafka`, so change that to `weir`. Otherwise KafkaNodeContainersDown fires always, and the alert about restarts never.
+
+| metric | type | labels | on which nodes | what it says |
 |---|---|---|---|---|
 """
 ALERTS_HEAD = """# Alerts for Prometheus. In prometheus.yml:
@@ -49,6 +73,8 @@ FLOODER = ("{{ with $labels.user }}user {{ . }}, {{ end }}"
            "{{ . | first | value | humanize }}B/s {{ end }}on {{ $labels.dir }} of {{ $labels.instance }}")
 SHORT_FORMS = {"value": "{{ $value }}", "duration": "{{ $value | humanizeDuration }}", "flooder": FLOODER}
 
+# kafka_nodes and kafka_name are empty unless metrics.kafka.names adds the metric
+Metric = namedtuple("Metric", "name kind scope says mbean kafka_nodes kafka_name")
 # excuses: {"NO_ALERT": why, …}; values: for the templates of findings.def
 Finding = namedtuple("Finding", "name severity limit text advice alerts excuses")
 Alert = namedtuple("Alert", "name duration expression values")
@@ -59,19 +85,25 @@ def text(literals):
 
 
 def rows():
-    """name, type, scope, help, MBean of each metric."""
-    with open(TABLE, encoding="utf-8") as f:
-        source = f.read()
-    return [(m[1], m[2].lower(), m[3], text(m[4]), text(m[5]))
-            for m in re.finditer(r"^METRIC\((\w+), (\w+), (\w+),\s*" + STRINGS + r",\s*" + STRINGS + ",", source, re.M)]
+    source = re.sub(r"(?s)^/\*.*?\*/", "", Path(TABLE).read_text(encoding="utf-8"))
+    for row in re.split(r"(?m)^METRIC\(", source)[1:]:
+        m = re.match(r"(\w+), (\w+), (\w+),\s*" + STRINGS + r",\s*" + STRINGS + ",", row)
+        kafka = re.search(r"KAFKA(?:_ONLY)?\((\w+)(?:, (\w+))?\)", row)
+        nodes, kafka_name = (kafka[1], kafka[2] or m[1]) if kafka else ("", "")
+        yield Metric(m[1], m[2].lower(), m[3], text(m[4]), text(m[5]), nodes, kafka_name)
 
 
 def metrics_page():
-    lines = []
-    for name, kind, scope, says, mbean in rows():
-        beans = "<br>".join(f"`{b.strip()}`" for b in mbean.split(";")) if mbean else ""
-        lines.append(f"| `{name}` | {kind} | {LABELS[scope]} | {says} | {beans} |\n")
-    return HEAD + "".join(lines)
+    own, kafkas = [], []
+    for m in rows():
+        beans = "<br>".join(f"`{b.strip()}`" for b in m.mbean.split(";")) if m.mbean else ""
+        is_kafka_only = m.name == m.kafka_name
+        if not is_kafka_only:
+            own.append(f"| `{m.name}` | {m.kind} | {LABELS[m.scope]} | {m.says} | {beans} |\n")
+        if m.kafka_name:
+            says = m.says if is_kafka_only else f"The same as `{m.name}`."
+            kafkas.append(f"| `{m.kafka_name}` | {m.kind} | {LABELS[m.scope]} | {NODES[m.kafka_nodes]} | {says} |\n")
+    return HEAD + "".join(own) + KAFKA_HEAD + "".join(sorted(kafkas))
 
 
 def findings(source=None):

@@ -27,6 +27,12 @@
       </dependencies>
     </profile>
     <profile>
+      <id>jmx-exporter</id> <!-- later releases of the agent aren't in Maven Central -->
+      <dependencies>
+        <dependency><groupId>io.prometheus.jmx</groupId><artifactId>jmx_prometheus_javaagent</artifactId><version>1.0.1</version></dependency>
+      </dependencies>
+    </profile>
+    <profile>
       <id>server-4.3.1</id>
       <dependencies>
         <dependency><groupId>org.apache.kafka</groupId><artifactId>kafka_2.13</artifactId><version>4.3.1</version></dependency>

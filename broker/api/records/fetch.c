@@ -16,6 +16,8 @@
 #include "broker/api/handlers.h"
 #include "broker/api/records/fetch_response.h"
 #include "broker/node/lost_brokers.h"
+#include "broker/request/net.h"
+#include "broker/request/net_counts.h"
 
 /* A session's idle partitions are still read this many times per replica.lag.time.max.ms. That keeps a
  * follower in the ISR, and shows every reader what retention has deleted. */
@@ -34,6 +36,7 @@ struct fetch {
 
 static void end_fetch(struct fetch *f)
 {
+    net_counts(f->r->net->net)->fetches_in_progress--;
     timer_stop(&f->timer);
     fetch_set_end(&f->session->set);
     fetch_session_close(f->session);
@@ -318,6 +321,7 @@ static void fetch_partitions(struct request *r)
     f->timer.fire = on_max_wait_over;
     if (f->may_wait)
         timer_set(r->net->loop, &f->timer, f->reader.deadline);
+    net_counts(r->net->net)->fetches_in_progress++;
     r->state = f;
     r->on_close = on_connection_closed;
     r->on_shutdown = on_shutdown_begun;

@@ -196,8 +196,7 @@ static void fill_aborted_transactions(struct request *r, const struct aborted_li
     }
 }
 
-/* Attaches the partition's records to the response as a range of their file, and counts them in the
- * metrics. */
+/* Attaches the partition's records to the response as a range of their file. */
 static void fill_records(struct response *x, struct fetch_part *part, struct FetchResponse_PartitionData *out)
 {
     struct request *r = x->r;
@@ -211,11 +210,44 @@ static void fill_records(struct response *x, struct fetch_part *part, struct Fet
     out->records = request_attach_range(r, &range);
     if (records->aborted.n > 0)
         fill_aborted_transactions(r, &records->aborted, out);
-    net_counts_add_read(net_counts(r->net->net), r->net->image, &part->id.topic_id, records->len,
-                        x->reader->replica >= 0);
     if (x->reader->replica < 0)
         load_add_read(r, &part->id, records->len);
     part->warmed = 0; /* the pages may be evicted before the reader asks for these records again */
+}
+
+/* Returns false for the errors that a reader meets in normal operation, as when a leader has changed. Kafka
+ * doesn't count those errors as failures either. */
+static bool is_failure(enum err err)
+{
+    switch (err_of_wire(err_wire(err))) {
+    case E_OK:
+    case E_UNKNOWN_TOPIC_OR_PARTITION:
+    case E_UNKNOWN_TOPIC_ID:
+    case E_INCONSISTENT_TOPIC_ID:
+    case E_NOT_LEADER_OR_FOLLOWER:
+    case E_UNKNOWN_LEADER_EPOCH:
+    case E_FENCED_LEADER_EPOCH:
+    case E_REPLICA_NOT_AVAILABLE:
+    case E_KAFKA_STORAGE_ERROR:
+    case E_OFFSET_OUT_OF_RANGE:
+    case E_OFFSET_NOT_AVAILABLE:
+    case E_OFFSET_MOVED_TO_TIERED_STORAGE:
+        return false;
+    default:
+        return true;
+    }
+}
+
+/* Counts the read of a partition in its topic's metrics. `sent` is the bytes of records in the response. */
+static void count_read(const struct response *x, const struct fetch_part *part, size_t sent)
+{
+    const bool is_follower = x->reader->replica >= 0;
+    const struct topic_counts read = {.fetches = 1,
+                                      .failed_fetches = part->err && is_failure(part->err),
+                                      .read_bytes = is_follower ? 0 : sent,
+                                      .replicated_bytes = is_follower ? sent : 0};
+
+    net_counts_add_to_topic(net_counts(x->r->net->net), x->r->net->image, &part->id.topic_id, &read);
 }
 
 /* Adjacent partitions of the same topic share one topic entry. */
@@ -251,6 +283,8 @@ void fetch_build_response(struct request *r, struct fetch_session *session, cons
         struct fetch_part *part = container_of(it, struct fetch_part, active);
         bool sends = has_records && part->records && part->records->len > 0;
 
+        if (!part->is_refused)
+            count_read(&x, part, sends ? part->records->len : 0);
         if (!fetch_session_must_send(session, part, sends))
             continue;
         add_to_topic(&x, part, next);

@@ -32,6 +32,7 @@ struct fetch_sessions {
     struct heap *heap;
     uint64_t seed;
     int64_t eviction_ms;
+    uint64_t evicted;
     struct map by_id;
     struct cache clients, followers;
     int n_closing;       /* sessions that have ended, but whose sets haven't closed yet */
@@ -151,6 +152,11 @@ void fetch_sessions_drop(struct fetch_sessions *s)
     map_drop(&s->followers.owners);
     map_drop(&s->by_id);
     heap_free(s->heap, s);
+}
+
+uint64_t fetch_sessions_evicted(const struct fetch_sessions *s)
+{
+    return s->evicted;
 }
 
 int fetch_sessions_count(const struct fetch_sessions *s)
@@ -326,8 +332,10 @@ static bool make_capacity(struct fetch_sessions *s, struct fetch_user user, int 
                                     : slice_eq(old->owner->name, user.name);
         const bool should_evict = must_evict || user.follower;
 
-        if (should_evict && !old->busy)
-            session_free(s, old);
+        if (!should_evict || old->busy)
+            continue;
+        s->evicted += must_evict;
+        session_free(s, old);
     }
     return cache_has_capacity(cache, slots, bytes) && user_has_capacity(cache, user.name, bytes);
 }

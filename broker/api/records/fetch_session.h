@@ -81,6 +81,8 @@ void fetch_sessions_stop(struct fetch_sessions *s, struct msg *call);
 /* Frees the cache of fetch sessions. Call it after fetch_sessions_stop() has completed. */
 void fetch_sessions_drop(struct fetch_sessions *s);
 int fetch_sessions_count(const struct fetch_sessions *s);
+/* Returns how many sessions were evicted to make room for other sessions. */
+uint64_t fetch_sessions_evicted(const struct fetch_sessions *s);
 
 /* Finds the session of a Fetch request, or begins one with the id `new_id`, and applies the request's changes
  * to the session. With E_OK, *out is the session, or NULL if the request has no session and names all its

@@ -32,6 +32,8 @@
 #include "broker/data/replica/partitions.h"
 #include "broker/data/replica/restoring.h"
 #include "broker/request/load.h"
+#include "broker/request/net.h"
+#include "broker/request/net_counts.h"
 #include "broker/services/registry/state/registry_coordinator.h"
 #include "broker/services/transaction/transaction_check.h"
 #include "metadata/quota.h"
@@ -50,6 +52,7 @@ struct produce_part {
     int64_t last_offset;
     /* The epoch in which the batch was appended, or a later epoch if this broker has led ever since. */
     int32_t leader_epoch;
+    bool is_appended;
     bool must_flush;
     int32_t broker_without_room; /* valid if `lacks_room` is set */
     bool lacks_room; /* the batch was refused because its topic floods a disk (replica/floods.h) */
@@ -118,8 +121,40 @@ static bool broker_adds_partitions(const struct request *r)
     return r->version >= 12;
 }
 
+/* Returns false for the errors that Kafka doesn't count as failed produce requests. */
+static bool is_failure(enum err err)
+{
+    switch (err_of_wire(err_wire(err))) {
+    case E_UNKNOWN_TOPIC_OR_PARTITION:
+    case E_UNKNOWN_TOPIC_ID:
+    case E_NOT_LEADER_OR_FOLLOWER:
+    case E_MESSAGE_TOO_LARGE:
+    case E_RECORD_LIST_TOO_LARGE:
+    case E_CORRUPT_MESSAGE:
+    case E_KAFKA_STORAGE_ERROR:
+    case E_CONCURRENT_TRANSACTIONS:
+        return false;
+    default:
+        return true;
+    }
+}
+
+/* Counts a refused batch in its topic's metrics. partition_append() counts the other batches. */
+static void count_refusal(const struct request *r, const struct produce_part *p, enum err err)
+{
+    const struct topic_counts refusal = {.produces = 1,
+                                         .failed_produces = is_failure(err),
+                                         .rejected_bytes =
+                                             err == E_MESSAGE_TOO_LARGE ? p->batch.bytes.len : 0};
+
+    net_counts_add_to_topic(net_counts(r->net->net), r->net->image, &p->item.id.topic_id, &refusal);
+}
+
 static void part_fail(struct produce *s, struct produce_part *p, enum err err)
 {
+    /* The part has a topic id only if the topic exists, and the client may write to it. */
+    if (!p->is_appended && !uuid_is_zero(p->item.id.topic_id))
+        count_refusal(s->batches.request, p, err);
     p->out->error_code = err_wire(err);
     if (!p->out->error_message.p)
         p->out->error_message = refusal_message(err, NULL);
@@ -288,6 +323,7 @@ void produce(struct request *r)
     s->user = request_account(r);
     sc->state = s;
     sc->shard_state_bytes = sizeof(struct produce_shard);
+    net_counts(r->net->net)->produces_in_progress++;
     request_use_quota(r, QUOTA_PRODUCE, (int64_t)r->frame.len);
     s->refused = transactions_check(r, in);
     PROTO_ARRAY_NEW(&r->arena, ProduceResponse_TopicProduceResponse, out->responses, in->topic_data.n);
@@ -372,6 +408,7 @@ static void part_append(struct shard *shard, struct produce_part *part)
         partition_note_refusal(p, a.bytes);
     if (err)
         return;
+    part->is_appended = true;
     note_back_pressure(state, p, a.bytes.len);
     partition_note_writer(p, s->user, a.bytes.len);
     part->must_flush = a.flush_due;
@@ -597,6 +634,7 @@ static void respond_to_produce(struct scatter *sc)
     struct produce *s = sc->state;
     int32_t pause_ms = 0;
 
+    net_counts(r->net->net)->produces_in_progress--;
     for (struct produce_batch *b = s->batches.first; b; b = b->next)
         produce_batch_drop(r, b); /* frees a recompressed copy that was never appended */
     scatter_each (it, sc) {

@@ -83,7 +83,8 @@ static void fill_records(struct request *r, const struct share_part *part,
         out->acquired_records.v[i].last_offset = range->end - 1;
         out->acquired_records.v[i].delivery_count = range->delivery_count;
     }
-    net_counts_add_read(net_counts(r->net->net), r->net->image, &part->item.id.topic_id, len, false);
+    net_counts_add_to_topic(net_counts(r->net->net), r->net->image, &part->item.id.topic_id,
+                            &(struct topic_counts){.read_bytes = len});
     load_add_read(r, &part->item.id, len);
     /* Unlike a Fetch, a response over the quota keeps its records, because they are locked. The member waits
      * afterwards. */

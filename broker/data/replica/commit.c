@@ -7,6 +7,8 @@
 #include "broker/data/replica/partitions_internal.h"
 #include "broker/data/storage/flood_watch.h"
 #include "broker/data/storage/write_back.h"
+#include "broker/request/net.h"
+#include "broker/request/net_counts.h"
 #include "log/manifest.h"
 #include "proto/undelete_codes.h"
 
@@ -186,6 +188,20 @@ static enum err check_append(struct partitions *ps, struct partition *p, const s
     return E_OK;
 }
 
+/* The topic's counts belong to the loop and not to the partition, so they don't fall when the partition's
+ * leader or replicas move. */
+static void count_append(struct partitions *ps, struct partition *p, const struct log_append *a)
+{
+    struct topic_counts append = {.produces = 1};
+
+    if (!a->duplicate) {
+        append.received_bytes = a->bytes.len;
+        append.received_records = (uint64_t)(a->last_offset - a->base_offset + 1);
+    }
+    p->commit.received_bytes += append.received_bytes;
+    net_counts_add_to_topic(net_counts(ps->owner->net->net), ps->owner->image, &p->id.topic_id, &append);
+}
+
 enum err partition_append(struct partitions *ps, struct partition *p, struct log_append *a)
 {
     enum err err = partition_check_prepared(ps, p);
@@ -212,9 +228,8 @@ enum err partition_append(struct partitions *ps, struct partition *p, struct log
         transaction_gate_appended(ps, p, a);
         move_count_traffic(p, a->bytes.len);
         open_log_count_append(p->open, a->bytes.len, false);
-        p->commit.received.bytes += a->bytes.len;
-        p->commit.received.records += (uint64_t)(a->last_offset - a->base_offset + 1);
     }
+    count_append(ps, p, a);
     watchers_wake_followers(p);
     if (a->flush_due)
         partition_flush(ps, p, NULL);
@@ -253,9 +268,9 @@ bool partition_floods_disk(const struct partition *p)
     return write_back_is_flooded_by(p->open);
 }
 
-struct received partition_received(const struct partition *p)
+uint64_t partition_received_bytes(const struct partition *p)
 {
-    return p->commit.received;
+    return p->commit.received_bytes;
 }
 
 enum err partition_delete_local_records(struct partition *p, int64_t offset)

@@ -65,6 +65,11 @@ int64_t follower_copied_below(const struct partition *p)
     return p->follower.copied_below;
 }
 
+int64_t partition_lag_behind_leader(const struct partition *p)
+{
+    return p->rep.role == ROLE_FOLLOWER ? max(p->follower.leader_hw - partition_end(p), 0) : 0;
+}
+
 bool follower_lags(const struct partition *p)
 {
     return p->follower.lags;

@@ -38,6 +38,7 @@ static void send_isr(struct partitions *ps, const struct partition *p, bool is_p
     c->partition = p->id;
     c->leader_epoch = p->rep.leader_epoch;
     c->partition_epoch = p->rep.partition_epoch;
+    c->n_before = replication_isr_size(&p->rep);
     c->isr[c->n++] = (struct isr_member){.id = p->rep.self, .epoch = -1};
     for (const struct replica *f = p->rep.followers; f < p->rep.followers + p->rep.n; f++) {
         const bool is_member = is_proposed ? f->proposed : f->in_isr;
@@ -76,6 +77,19 @@ static void release_witnesses(struct partitions *ps, struct partition *p, const 
     partition_advance_hw(ps, p);
 }
 
+/* The metrics count these lines. A proposal of the current ISR is neither a change nor a failure. */
+static void log_response(struct partitions *ps, const struct isr_change *c)
+{
+    if (c->n == c->n_before || ps->stopping)
+        return;
+    if (!c->accepted)
+        TRACE(ps->io, isr_change_failed, c->n, c->n_before);
+    else if (c->n < c->n_before)
+        TRACE(ps->io, isr_shrink_accepted, c->n, c->n_before);
+    else
+        TRACE(ps->io, isr_expansion_accepted, c->n, c->n_before);
+}
+
 /* Takes the controller's response to a proposal. An accepted ISR takes effect only when it arrives with the
  * metadata. A refused ISR is withdrawn, unless the request was sent more than once. Then a late copy could
  * still add a follower that has fallen behind since. So the high watermark goes on waiting for that follower,
@@ -88,6 +102,7 @@ static void on_proposal_returned(struct msg *call)
     const bool has_same_leader = p && p->rep.leader_epoch == c->leader_epoch;
     const bool is_current = has_same_leader && p->rep.partition_epoch == c->partition_epoch;
 
+    log_response(ps, c);
     if (has_same_leader && c->accepted && replication_awaits_release(&p->rep))
         release_witnesses(ps, p, c);
     if (is_current && c->refused && !c->repeated) {

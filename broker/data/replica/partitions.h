@@ -192,11 +192,10 @@ bool partition_awaits_first_flush(const struct partition *p);
  * if `offset` is above the high watermark. */
 enum err partition_delete_records(struct partition *p, int64_t offset);
 
-/* The totals that producers and coordinators have appended while this process led the partition. */
-struct received {
-    uint64_t bytes, records;
-};
-struct received partition_received(const struct partition *p);
+/* Returns the bytes that producers and coordinators have appended while this process led the partition. */
+uint64_t partition_received_bytes(const struct partition *p);
+/* Returns how many committed records a follower lacks, by its leader's last response (follower.c). */
+int64_t partition_lag_behind_leader(const struct partition *p);
 /* Returns the replica's average traffic, as a leader or as a follower (move.c). */
 struct traffic partition_traffic(struct partition *p);
 /* Returns the bytes that the follower replicas of this event loop have copied from their leaders

@@ -29,7 +29,7 @@ struct refused_batch {
 
 struct partition_commit {
     /* ---- commit.c's own ---- */
-    struct received received;
+    uint64_t received_bytes;
     int32_t produce_epoch; /* the leader epoch at the last Produce request */
     int64_t gaps_retriable_until_ms;
     /* The producers as they were when this broker began to lead; only those that have written since. NULL if

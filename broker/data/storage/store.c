@@ -660,6 +660,7 @@ bool store_next(const struct store *st, uint32_t *at, struct stored_summary *out
                                        .user = s->open ? s->open->user : NULL,
                                        .start = s->start,
                                        .hw = s->hw,
+                                       .is_offline = store_is_offline(st, s),
                                        .open = s->open};
     return s != NULL;
 }

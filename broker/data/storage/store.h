@@ -252,6 +252,7 @@ struct stored_summary {
     /* NULL if the partition isn't loaded; then `start` and `hw` have its offsets. */
     const struct partition *user;
     int64_t start, hw;
+    bool is_offline;             /* the log, or its whole directory, has failed */
     const struct open_log *open; /* set only if `user` is set */
 };
 /* Iterates over all partitions of the store: fills `out` with the next partition, or returns false at the

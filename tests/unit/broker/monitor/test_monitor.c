@@ -41,6 +41,7 @@ TEST(monitor, metrics_count_what_clients_did)
     CHECK(strstr(text, "\nweir_request_duration_seconds_bucket{api=\"Produce\",le=\"+Inf\"} 1\n"));
     CHECK(strstr(text, "\nweir_partitions_led 2\n"));
     CHECK(strstr(text, "\nweir_controller_active 1\n"));
+    CHECK(!strstr(text, "\nkafka_"));
 #define NODE        1
 #define BUILD       0
 #define CLUSTER     0
@@ -68,8 +69,16 @@ TEST(monitor, metrics_count_what_clients_did)
 #define BALANCER    0
 #define DELIVERY    0
 #define PARTITION   0
+#define REQUEST     0
+#define VERSION     0
+#define QUANTILE    0
+#define PURGATORY   0
+#define FETCHER     0
+#define PROCESSOR   0
+#define RAFT_STATE  0
 #define METRIC(name, type, scope, ...)                                                                       \
-    if (scope && !strstr(text, "\n" #name " ") && !strstr(text, "\n" #name "_count "))                       \
+    if (scope && !strstr(#name, "kafka_") && !strstr(text, "\n" #name " ") &&                                \
+        !strstr(text, "\n" #name "_count "))                                                                 \
         test_fail(__FILE__, __LINE__, "%s is missing", #name);
 #include "broker/monitor/metrics.def"
 #undef METRIC
@@ -560,7 +569,7 @@ TEST(monitor, forgets_deleted_topics)
     image_replay(image, &free_list, &kept);
     net_counts_init(&counts, heap, 1);
     for (int i = 0; i < 200; i++) {
-        net_counts_add_read(&counts, image, &id, 10, false);
+        net_counts_add_to_topic(&counts, image, &id, &(struct topic_counts){.read_bytes = 10});
         id = (struct uuid){{(uint8_t)i, 1}};
     }
     CHECK(counts.topics.count < 5);

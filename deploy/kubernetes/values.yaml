@@ -103,6 +103,7 @@ ui:
 monitoring:
   statusPage: false # whether the clients' Service has that port
   passwordSecret: "" # has `password`, and `username` with the value weir-monitoring. That user may read no records
+  kafkaNames: false # sets metrics.kafka.names, and gives the ServiceMonitor the labels that Strimzi's dashboards and alerts need
   serviceMonitor: # for the Prometheus Operator
     enabled: false
     interval: 30s

@@ -266,6 +266,15 @@ def test_the_service_monitor_names_the_cluster_for_the_alerts():
     assert label["targetLabel"] == "cluster" and label["replacement"].endswith("/weir")
 
 
+def test_one_value_gives_kafkas_metric_names_and_the_labels_of_strimzis_dashboard():
+    objects = render(monitoring={"serviceMonitor": ON, "kafkaNames": True})
+    [endpoint] = objects["ServiceMonitor/weir"]["spec"]["endpoints"]
+    labels = {label["targetLabel"]: label.get("replacement") for label in endpoint["relabelings"]}
+    assert labels["strimzi_io_cluster"] == "weir" and "kubernetes_pod_name" in labels
+    assert "metrics.kafka.names=true" in json.dumps(objects["ConfigMap/weir"])
+    assert "metrics.kafka.names" not in json.dumps(render()["ConfigMap/weir"])
+
+
 def test_default_release_has_no_policy_no_rule_and_no_rights_on_the_api():
     assert {o["kind"] for o in render().values()} == {
         "StatefulSet", "Service", "ServiceAccount", "PodDisruptionBudget", "ConfigMap", "Secret", "Job", "Pod"}

@@ -356,8 +356,12 @@ void obstacles_of_jvm(struct obstacles *o, const char *const *words, int n, cons
         {"--override", "Move these settings to server.properties, and run this check again."},
         {"-Djava.security.krb5.conf", "Put that flag into KAFKA_OPTS for weir's service."},
         {"-Djavax.net.ssl.trustStore", "Set ssl.truststore.location in server.properties."},
+        {"-Dcom.sun.management.jmxremote.port",
+         "weir has no JMX. Set metrics.listener and metrics.kafka.names=true, and have your monitoring read "
+         "/metrics."},
         {"-javaagent",
-         "If the agent exports metrics, set metrics.listener for weir; docs/metrics.md has their names."},
+         "If the agent exports metrics, give metrics.listener its port, and set metrics.kafka.names=true, or "
+         "your alerts stay silent. docs/metrics.md has the names."},
     };
     /* The JAAS files that weir and Kafka get. */
     const char *ours = jaas_file_path(kafka_opts, o->arena);

@@ -6,6 +6,9 @@ cluster.pods={{ $name }}-{ordinal}.{{ $name }}-nodes.{{ .Release.Namespace }}.sv
 cluster.voters={{ min .Values.replicas 3 }}
 log.dirs=/var/lib/kafka/data
 metrics.listener=:9404
+{{- if .Values.monitoring.kafkaNames }}
+metrics.kafka.names=true
+{{- end }}
 {{- if .Values.rackLabel }}
 broker.rack=${env:RACK}
 {{- end }}

@@ -11,6 +11,15 @@ spec:
       interval: {{ .Values.monitoring.serviceMonitor.interval }}
       relabelings: # the alerts tell clusters apart by this label
         - {targetLabel: cluster, replacement: {{ printf "%s/%s" .Release.Namespace (include "weir.name" .) | quote }}}
+        {{- if .Values.monitoring.kafkaNames }}
+        # Strimzi's dashboards and alerts select by these labels
+        - {targetLabel: kubernetes_pod_name, sourceLabels: [__meta_kubernetes_pod_name]}
+        - {targetLabel: strimzi_io_cluster, replacement: {{ include "weir.name" . | quote }}}
+        - {targetLabel: strimzi_io_name, replacement: {{ printf "%s-kafka" (include "weir.name" .) | quote }}}
+        - {targetLabel: strimzi_io_component_type, replacement: kafka}
+        - {targetLabel: strimzi_io_broker_role, replacement: "true"}
+        - {targetLabel: container, replacement: kafka}
+        {{- end }}
       {{- with include "weir.monitoringSecret" . }}
       scheme: https
       tlsConfig:

@@ -3,7 +3,6 @@
 #include "base/check.h"
 #include "base/containers/vector.h"
 #include "base/trace.h"
-#include "broker/api/records/fetch_session.h"
 #include "broker/control/controller/control.h"
 #include "broker/control/registration/health_reports.h"
 #include "broker/data/replica/partitions.h"
@@ -74,8 +73,6 @@ struct share {
     int n_followers;
     uint64_t replicated_bytes;
     int64_t max_lag_behind_leader;
-    int fetch_sessions;
-    uint64_t fetch_sessions_evicted;
     struct scrub_numbers scrub;
     struct damage_numbers damage;
     bool offline[DIRS_MAX];
@@ -255,8 +252,6 @@ static void collect_on_serving_loop(struct share *s)
 
     s->at = 0;
     s->replicated_bytes = partitions_replicated_bytes(s->owner->partitions);
-    s->fetch_sessions = fetch_sessions_count(s->net->sessions);
-    s->fetch_sessions_evicted = fetch_sessions_evicted(s->net->sessions);
     s->scrub = store_scrub_numbers(s->owner->store);
     s->damage.found = partitions_damage_found(s->owner->partitions) + s->scrub.restored;
     for (int i = 0; i < n_dirs && i < DIRS_MAX; i++) {
@@ -363,8 +358,8 @@ static void merge_request_counts(struct collection *c, const struct share *s)
     n->queued_requests += s->queued_requests;
     n->produces_in_progress += s->counts.produces_in_progress;
     n->fetches_in_progress += s->counts.fetches_in_progress;
-    n->fetch_sessions += s->fetch_sessions;
-    n->fetch_sessions_evicted += s->fetch_sessions_evicted;
+    n->fetch_sessions += s->counts.fetch_sessions;
+    n->fetch_sessions_evicted += s->counts.fetch_sessions_evicted;
     n->connections += s->connections;
     n->connections_made += s->counts.connections;
     n->received_bytes += s->counts.received_bytes;

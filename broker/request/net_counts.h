@@ -59,6 +59,8 @@ struct net_counts {
     /* The sums over all topics. They include deleted topics, so that they never fall. */
     struct topic_counts all_topics;
     int produces_in_progress, fetches_in_progress;
+    int fetch_sessions;
+    uint64_t fetch_sessions_evicted;
     uint64_t received_bytes;
     uint64_t sent_bytes;
     uint64_t connections; /* connections made since the node's start */

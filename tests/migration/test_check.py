@@ -77,11 +77,13 @@ def test_flags_of_the_jvm_and_dynamic_settings(tmp_path, version):
     flag = f"-Djava.security.auth.login.config={jaas}"
     node = kafka_node(tmp_path, version, "num.io.threads=3", "plugin.secret=hush", "config.providers=env",
                       "config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider")
-    node.program.server = lambda config: node.program.java(flag, "kafka.Kafka", config, "--override", "num.partitions=2")
+    jmx = [f"-Dcom.sun.management.jmxremote.{option}" for option in ("port=0", "host=127.0.0.1", "authenticate=false", "ssl=false")]
+    node.program.server = lambda config: node.program.java(flag, *jmx, "kafka.Kafka", config, "--override", "num.partitions=2")
     clients.create_topic(start(node), "lonely")
     check_cluster(node, WARNING=["lonely", "plugin.secret", "broker.heartbeat.interval.ms is 200"], NOTE=["num.io.threads"])
     check_machine(node, BLOCKER=["JAAS file"])
-    assert "hush" not in check_machine(node, env={**os.environ, "KAFKA_OPTS": flag}, WARNING=["JAAS file", "--override"])
+    assert "hush" not in check_machine(node, env={**os.environ, "KAFKA_OPTS": flag},
+                                       WARNING=["JAAS file", "--override", "jmxremote.port"])
 
     node.weir("configs --alter --entity-type brokers --entity-name 1", "--add-config",
               "listener.name.plaintext.ssl.keystore.type=BCFKS,listener.name.plaintext.ssl.key.password=${env:HOME},"

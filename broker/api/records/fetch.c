@@ -32,14 +32,24 @@ struct fetch {
     bool is_shutting_down;
 };
 
+/* Updates the metrics when a fetch begins (1) or ends (-1), which is also when sessions come and go. */
+static void count_fetch(const struct request *r, int change)
+{
+    struct net_counts *counts = net_counts(r->net->net);
+
+    counts->fetches_in_progress += change;
+    counts->fetch_sessions = fetch_sessions_count(r->net->sessions);
+    counts->fetch_sessions_evicted = fetch_sessions_evicted(r->net->sessions);
+}
+
 /* ---- waiting and responding ---- */
 
 static void end_fetch(struct fetch *f)
 {
-    net_counts(f->r->net->net)->fetches_in_progress--;
     timer_stop(&f->timer);
     fetch_set_end(&f->session->set);
     fetch_session_close(f->session);
+    count_fetch(f->r, -1);
     request_respond(f->r);
 }
 
@@ -321,7 +331,7 @@ static void fetch_partitions(struct request *r)
     f->timer.fire = on_max_wait_over;
     if (f->may_wait)
         timer_set(r->net->loop, &f->timer, f->reader.deadline);
-    net_counts(r->net->net)->fetches_in_progress++;
+    count_fetch(r, 1);
     r->state = f;
     r->on_close = on_connection_closed;
     r->on_shutdown = on_shutdown_begun;

@@ -1,12 +1,12 @@
-"""With metrics.kafka.names=true, alerts that a team has written for Apache Kafka fire in a real Prometheus."""
+"""With metrics.kafka.names=true, the alerts and panels that a team has written for Apache Kafka work in a real Prometheus."""
 import json
 
 import pytest
 
-from harness import clients
+from harness import clients, wire
 from harness.cluster import Cluster
 from harness.wait import until
-from real.monitored import PrometheusServer, serve_metrics
+from real.monitored import PrometheusServer, http_get, serve_metrics
 
 ALERTS = {"OfflinePartition": "max(kafka_controller_kafkacontroller_offlinepartitionscount) > 0",
           "MissingReplica": "kafka_server_replicamanager_underreplicatedpartitions > 0",
@@ -51,3 +51,22 @@ def test_each_fault_fires_its_alert_and_a_healthy_cluster_none(tmp_path):
     wait_for("MissingReplica", "BelowMinimum", "OfflinePartition", "NoController")
     cluster.start()
     wait_for()
+
+
+def test_a_topics_counter_does_not_fall_when_its_leader_moves(tmp_path):
+    """Prometheus would take the fall for a restart, and show a spike of traffic."""
+    cluster = Cluster(tmp_path, settings=["metrics.kafka.names=true"])
+    preferred, stand_in = cluster.node(1), serve_metrics(cluster.node(2))
+    clients.create_topic(cluster.start(), "moves", assignment=[[1, 2]])
+    preferred.stop()
+    with wire.Connection(stand_in.bootstrap) as connection:
+        request = wire.produce("moves", wire.batch(wire.record(0, b"value")), acks=1)
+        until("the other replica takes a record", lambda: wire.produce_error(connection.exchange(request))[0] == 0)
+    preferred.start()
+    clients.wait_in_sync(cluster, "moves")
+
+    def scrape_after_move():
+        cluster.weir("leader-election", "--election-type", "preferred", "--all-topic-partitions", code=None)
+        text = http_get(stand_in.metrics_port, "/metrics")
+        return "\nkafka_server_replicamanager_leadercount 0\n" in text and text
+    assert 'kafka_server_brokertopicmetrics_messagesin_total{topic="moves"} 1\n' in until("the leader has moved back", scrape_after_move)

@@ -246,6 +246,8 @@ static const char *claims_error_text(const struct jwt_rules *r, const struct doc
         return "the token doesn't say when it was issued and when it expires";
     if (now_ms - r->skew_ms >= out->expires_ms)
         return "the token has expired";
+    if (doc_get(claims, "nbf") && !doc_is(doc_get(claims, "nbf"), DOC_NUMBER))
+        return "the token's claim nbf isn't a number";
     if ((double)(now_ms + r->skew_ms) < claim_seconds(claims, "nbf") * 1000)
         return "the token isn't valid yet";
     if (!r->any_issuer && (!r->issuer || !slice_eq(member_text(claims, "iss"), SLICE(r->issuer))))
@@ -284,7 +286,13 @@ bool jwt_check(const struct jwt_rules *r, struct jwt_keys *fetched, struct slice
     if (!keys)
         return false;
     arena_init(&scratch, a->heap, SIZE_MAX);
-    if (has_valid_signature(keys, parse_json_strictly(&scratch, header), signed_text, signature))
+
+    const struct doc *fields = parse_json_strictly(&scratch, header);
+
+    /* `crit` lists extensions that may change what the token means (RFC 7515), and weir knows none. */
+    if (doc_get(fields, "crit"))
+        *why = "the token's header demands an extension (crit) that this node doesn't know";
+    else if (has_valid_signature(keys, fields, signed_text, signature))
         *why = claims_error_text(r, parse_json_strictly(&scratch, claims), now_ms, a, out);
     else
         *why = "the token isn't signed by a key that this listener trusts";

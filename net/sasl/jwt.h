@@ -4,7 +4,8 @@
  * A token must be signed with one of the trusted keys. The token must have the claims `exp` and `iat`, and
  * the claim that names the user. It must also name the expected issuer and one of the expected audiences. The
  * check of the issuer or the audience is skipped only if its setting is empty and the matching
- * sasl.oauthbearer.allow.unverified.* is true. All times may be off by the allowed clock skew.
+ * sasl.oauthbearer.allow.unverified.* is true. All times may be off by the allowed clock skew. The claim
+ * `nbf` is optional, but must be a number. A token whose header has `crit` is refused.
  *
  * Loop:   any thread, because rules and keys never change.
  * Memory: parsed JSON takes up to 160 times the memory of its text. So only the token's header is parsed

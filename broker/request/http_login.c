@@ -11,14 +11,13 @@ static const struct {
 } scrams[] = {{SASL_SCRAM_SHA_512, SCRAM_SHA_512, DIGEST_SHA512},
               {SASL_SCRAM_SHA_256, SCRAM_SHA_256, DIGEST_SHA256}};
 enum { SCRAMS = sizeof(scrams) / sizeof(scrams[0]) };
-enum { LOGIN_TURNS = 16 }; /* how many logins are in progress at a time */
 
 /* The login of one HTTP request. */
 struct login {
     struct http_port *port;
     struct http_request *request;
     http_login_done done;
-    struct http_turn turn; /* the turn lasts through the delay of a refusal */
+    struct login_turn at_gate; /* the turn lasts through the delay of a refusal */
     struct principal user;
     struct http_credentials given;
     struct scram_credential credentials[SCRAMS];
@@ -68,7 +67,7 @@ static bool find_in_cache(struct login *l)
         bytes_add(&stored, c->stored_key.p, c->stored_key.len);
     }
 
-    const bool is_cached = login_cache_find(&all->cache, l->request, &l->given, bytes_slice(&stored),
+    const bool is_cached = login_cache_find(&all->gate.cache, l->request, &l->given, bytes_slice(&stored),
                                             loop_now(all->net->loop), &l->cached);
 
     bytes_drop(&stored);
@@ -114,7 +113,7 @@ static void refuse_login(struct timer *timer)
     struct http_logins *all = l->port->logins;
     struct http_request *r = l->request;
 
-    http_turn_end(&l->turn);
+    login_gate_leave(&l->at_gate, false);
     tell_failed_login(&(struct failed_login){.net = all->net,
                                              .log = &all->log,
                                              .peer = &r->peer,
@@ -133,7 +132,7 @@ static void refuse_login(struct timer *timer)
 
 static void accept_login(struct login *l)
 {
-    http_turn_end(&l->turn);
+    login_gate_leave(&l->at_gate, true);
     l->done(l->request, &l->user);
 }
 
@@ -143,7 +142,7 @@ static void on_checked(struct msg *call)
 
     listener_security_unref(l->security);
     if (l->is_valid && !l->given.token.p)
-        login_cache_add(&l->port->logins->cache, &l->cached);
+        login_cache_add(&l->port->logins->gate.cache, &l->cached);
     if (l->is_valid)
         accept_login(l);
     else
@@ -154,7 +153,7 @@ static void on_checked(struct msg *call)
  * takes. */
 static void begin_check(struct http_turn *turn)
 {
-    struct login *l = container_of(turn, struct login, turn);
+    struct login *l = container_of(turn, struct login, at_gate.turn);
     struct loop *loop = l->port->net->loop;
 
     if (find_in_cache(l)) { /* an earlier request had the same password */
@@ -167,17 +166,14 @@ static void begin_check(struct http_turn *turn)
               on_checked);
 }
 
-/* A cached password doesn't overtake its address's other logins. Otherwise a guesser would never have to wait
- * for a refusal. */
 void http_login(struct http_request *r, enum http_login_ways ways, http_login_done done)
 {
-    const struct slice address = slice_of(r->peer.ip, IP_BYTES);
     struct login *l = arena_alloc(&r->arena, sizeof(*l));
 
     *l = (struct login){.port = r->arg,
                         .request = r,
                         .done = done,
-                        .turn = {.request = r, .begin = begin_check},
+                        .at_gate.turn = {.request = r, .begin = begin_check},
                         .user.type = SLICE("User"),
                         .cached.expires = INT64_MAX,
                         .why = "the credentials are invalid",
@@ -191,21 +187,18 @@ void http_login(struct http_request *r, enum http_login_ways ways, http_login_do
     l->user.name = l->given.user;
     if (!has_credentials)
         http_respond_text(r, 401, "Log in with the name and the password of a user of this cluster.\n");
-    else if (!http_queue_has_user(&l->port->logins->turns, address) && find_in_cache(l))
-        done(r, &l->user);
     else
-        http_queue_add(&l->port->logins->turns, address, &l->turn);
+        login_gate_enter(&l->port->logins->gate, &l->at_gate, &l->given);
 }
 
-struct http_logins *http_logins_new(struct net_loop *net, const char *listener, int waiting_max)
+struct http_logins *http_logins_new(struct net_loop *net, const char *listener, int conns_max)
 {
     struct http_logins *all = heap_alloc(net->node->heap, sizeof(*all));
 
     *all = (struct http_logins){
         .net = net, .listener = listener, .log = {.io = net->node->io, .loop = net->loop}};
     pool_queue_init(&all->queue, net->node->pool, 1);
-    http_queue_init(&all->turns, net->node->io, net->loop, LOGIN_TURNS, waiting_max);
-    login_cache_init(&all->cache, net->node->io);
+    login_gate_init(&all->gate, net->node->io, net->loop, conns_max);
     return all;
 }
 
@@ -214,7 +207,6 @@ void http_logins_drop(struct http_logins *all)
     if (!all)
         return;
     client_log_flush(&all->log);
-    http_queue_drop(&all->turns);
-    login_cache_drop(&all->cache);
+    login_gate_drop(&all->gate);
     heap_free(all->net->node->heap, all);
 }

@@ -4,7 +4,7 @@
  *
  * Loop:   the loop of `net`. The thread pool checks passwords and tokens, one at a time, and serves the
  *         clients' addresses in turn.
- * Memory: from the request's arena, and the cache of net/http/login.h.
+ * Memory: from the request's arena, and the gate of net/http/login.h.
  * Always: 1. a wrong login is refused after connection.failed.authentication.delay.ms, and in the same way
  *            whether or not its user exists
  *         2. an old password and an expired token are refused at once, despite the cache */
@@ -13,19 +13,17 @@
 #include "broker/request/client_log.h"
 #include "broker/request/listener_security.h"
 #include "net/http/login.h"
-#include "net/http/queue.h"
 
 struct http_logins {
     struct net_loop *net; /* the event loop whose metadata image has the SCRAM users */
     const char *listener; /* the port's name, for log lines */
-    struct http_queue turns;
+    struct login_gate gate;
     struct pool_queue queue;
-    struct login_cache cache;
     struct client_log log;
 };
 
 /* Creates the login state of one HTTP port. May be called on any loop. */
-struct http_logins *http_logins_new(struct net_loop *net, const char *listener, int waiting_max);
+struct http_logins *http_logins_new(struct net_loop *net, const char *listener, int conns_max);
 /* Frees the login state of an HTTP port, after the port's last request. `all` may be NULL. */
 void http_logins_drop(struct http_logins *all);
 

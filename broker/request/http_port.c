@@ -101,7 +101,7 @@ void http_port_init(struct http_port *p, enum http_listener which, struct http_o
     p->http = http_new(node->io, p->net->loop, &options);
     listener_security_ref(p->security);
     if (p->security && p->security->sasl)
-        p->logins = http_logins_new(p->net, p->name, options.conns_max / 4);
+        p->logins = http_logins_new(p->net, p->name, options.conns_max);
     host_name(node->io, p->machine, sizeof(p->machine));
 }
 
@@ -130,7 +130,7 @@ void http_port_stop(struct http_port *p, struct msg *call)
     p->stopped = call;
     key_fetch_stop(p->keys);
     if (p->logins)
-        http_queue_stop(&p->logins->turns);
+        login_gate_stop(&p->logins->gate);
     http_stop(p->http, call_begin(p->net->loop, &p->stop, on_requests_ended));
 }
 

@@ -60,6 +60,7 @@ struct http_conn {
     struct client_address *address;
     struct list exchanges; /* the connection's requests in progress, oldest first */
     int n_exchanges;
+    uint8_t proof[HTTP_PROOF_BYTES]; /* for http_connection_proof() */
 
     /* HTTP/1.1 or HTTP/2. NULL while too few bytes have arrived to tell. */
     const struct http_protocol *protocol;

@@ -5,7 +5,7 @@ enum { SAMPLE_MS = 250 }; /* how often a request with a turn is checked for a sl
 struct queue_user {
     struct slice name;
     int n_turns, n_waiting;
-    struct list waiting;
+    struct list waiting, running;
 };
 
 static struct queue_user *find_or_add_user(struct http_queue *q, struct slice name)
@@ -17,6 +17,7 @@ static struct queue_user *find_or_add_user(struct http_queue *q, struct slice na
     u = heap_alloc(q->users.heap, sizeof(*u) + name.len);
     u->name = slice_copy_to(u + 1, name);
     list_init(&u->waiting);
+    list_init(&u->running);
     map_put(&q->users, u->name, u);
     return u;
 }
@@ -27,11 +28,36 @@ static void remove_user_if_idle(struct http_queue *q, struct queue_user *u)
         heap_free(q->users.heap, map_remove(&q->users, u->name));
 }
 
-/* Gives the user a turn if rule 1 of queue.h allows that. */
-static bool take_turn(struct http_queue *q, struct queue_user *u)
+static bool have_same_name(const struct http_turn *a, const struct http_turn *b)
 {
+    return a->name.p && b->name.p && slice_eq(a->name, b->name);
+}
+
+static bool is_name_running(const struct http_turn *t)
+{
+    list_each (it, &t->user->running)
+        if (have_same_name(t, container_of(it, struct http_turn, running)))
+            return true;
+    return false;
+}
+
+/* Returns the user's first waiting request that rule 5 of queue.h lets begin, or NULL. */
+static struct http_turn *find_next_request(const struct queue_user *u)
+{
+    list_each (it, &u->waiting)
+        if (!is_name_running(container_of(it, struct http_turn, link)))
+            return container_of(it, struct http_turn, link);
+    return NULL;
+}
+
+/* Gives the request a turn if rule 1 of queue.h allows that. */
+static bool take_turn(struct http_queue *q, struct http_turn *t)
+{
+    struct queue_user *u = t->user;
+
     if (q->has_stopped || 3 * u->n_turns >= q->free_turns)
         return false;
+    list_add(&u->running, &t->running);
     u->n_turns++;
     q->free_turns--;
     return true;
@@ -44,7 +70,7 @@ static struct queue_user *find_next_user(const struct http_queue *q)
     struct queue_user *next = NULL;
 
     map_each (struct queue_user, u, &q->users)
-        if (u->n_waiting > 0 && (!next || u->n_turns < next->n_turns))
+        if ((!next || u->n_turns < next->n_turns) && find_next_request(u))
             next = u;
     return next;
 }
@@ -104,14 +130,18 @@ static void on_timer(struct timer *timer)
         http_respond_text(t->request, 503, "Too many requests are waiting. Try again.\n");
 }
 
-static void refuse_newest(struct queue_user *u)
+/* Returns the newest waiting request of the user's name with the most waiting requests. */
+static struct http_turn *find_surplus_request(const struct queue_user *u)
 {
-    refuse_turn(container_of(u->waiting.prev, struct http_turn, link));
-}
+    struct http_turn *surplus = NULL;
 
-bool http_queue_has_user(const struct http_queue *q, struct slice user)
-{
-    return map_get(&q->users, user);
+    list_each (it, &u->waiting) {
+        struct http_turn *t = container_of(it, struct http_turn, link);
+
+        if (!surplus || t->n_ahead >= surplus->n_ahead)
+            surplus = t;
+    }
+    return surplus;
 }
 
 void http_queue_add(struct http_queue *q, struct slice user, struct http_turn *t)
@@ -120,10 +150,13 @@ void http_queue_add(struct http_queue *q, struct slice user, struct http_turn *t
 
     t->queue = q;
     t->user = u;
-    if (u->n_waiting == 0 && take_turn(q, u)) {
+    if (!is_name_running(t) && !find_next_request(u) && take_turn(q, t)) {
         begin_turn(t);
         return;
     }
+    t->n_ahead = 0;
+    list_each (it, &u->waiting)
+        t->n_ahead += have_same_name(t, container_of(it, struct http_turn, link));
     list_add(&u->waiting, &t->link);
     u->n_waiting++;
     t->timer = (struct timer){.fire = on_timer};
@@ -134,7 +167,28 @@ void http_queue_add(struct http_queue *q, struct slice user, struct http_turn *t
     map_each (struct queue_user, other, &q->users)
         if (other->n_waiting > u->n_waiting)
             u = other;
-    refuse_newest(u);
+    refuse_turn(find_surplus_request(u));
+    /* A refused newcomer gets its 503 at once, so that a burst of them doesn't count as busy. */
+    if (!t->user && !t->refuse) {
+        timer_stop(&t->timer);
+        on_timer(&t->timer);
+    }
+}
+
+/* Moves the waiting requests with the name of `t` behind those of the user's other names. */
+static void send_name_to_back(const struct http_turn *t)
+{
+    struct list *waiting = &t->user->waiting, *it = waiting->next;
+
+    for (int n = t->name.p ? t->user->n_waiting : 0; n > 0; n--) {
+        struct http_turn *other = container_of(it, struct http_turn, link);
+
+        it = it->next;
+        if (have_same_name(t, other)) {
+            list_remove(&other->link);
+            list_add(waiting, &other->link);
+        }
+    }
 }
 
 void http_turn_end(struct http_turn *t)
@@ -144,9 +198,15 @@ void http_turn_end(struct http_turn *t)
     timer_stop(&t->timer);
     q->free_turns++;
     t->user->n_turns--;
+    list_remove(&t->running);
+    send_name_to_back(t);
     remove_user_if_idle(q, t->user);
-    for (struct queue_user *u = find_next_user(q); u && take_turn(q, u); u = find_next_user(q)) {
-        end_wait(container_of(u->waiting.next, struct http_turn, link));
+    for (struct queue_user *u; (u = find_next_user(q));) {
+        struct http_turn *next = find_next_request(u);
+
+        if (!take_turn(q, next))
+            break;
+        end_wait(next);
         /* This moves the user to the map's end, as the most recently served. */
         map_put(&q->users, u->name, map_remove(&q->users, u->name));
     }
@@ -173,8 +233,9 @@ void http_queue_init(struct http_queue *q, struct io *io, struct loop *loop, int
 void http_queue_stop(struct http_queue *q)
 {
     q->has_stopped = true;
-    for (struct queue_user *u; (u = find_next_user(q));)
-        refuse_newest(u);
+    map_each (struct queue_user, u, &q->users)
+        for (int n = u->n_waiting; n > 0; n--) /* The last refusal may free the user. */
+            refuse_turn(container_of(u->waiting.prev, struct http_turn, link));
 }
 
 void http_queue_drop(struct http_queue *q)

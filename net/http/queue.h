@@ -13,7 +13,9 @@
  *    requests.
  * 3. A request that is dropped, or has waited for HTTP_QUEUE_MS, gets the status 503.
  * 4. A slow client can't keep its turn while a user without any turn waits. If the slow client's request has
- *    waited for that client for HTTP_SLOW_MS in all, its connection is closed. */
+ *    waited for that client for HTTP_SLOW_MS in all, its connection is closed.
+ * 5. A user's requests may have names. Requests with the same name run one at a time, the user's names take
+ *    turns, and rule 2 drops a request of the name with the most waiting requests. */
 #pragma once
 #include "base/containers/map.h"
 #include "net/http/server.h"
@@ -34,6 +36,7 @@ struct http_queue {
 
 struct http_turn {
     struct http_request *request;
+    struct slice name; /* for rule 5, or null */
     /* Runs when the queue lets the request proceed. The caller must call http_turn_end() when it has finished
      * with the request. */
     void (*begin)(struct http_turn *turn);
@@ -43,6 +46,8 @@ struct http_turn {
     struct http_queue *queue;
     struct queue_user *user; /* the request's user, or NULL if the request is refused */
     struct list link;        /* the node in the list of waiting requests */
+    struct list running;     /* the node in the user's list of requests that hold a turn */
+    int n_ahead;             /* how many requests with the same name were waiting when this one arrived */
     struct timer timer;
     /* How long the server has waited in all for this request's client to send or to read, measured by
      * sampling. */
@@ -57,8 +62,6 @@ void http_queue_drop(struct http_queue *q); /* Frees the queue. Call this after 
 /* Queues a request of `user`. The queue later either refuses the request or calls turn->begin(). Both may
  * also happen inside this call. */
 void http_queue_add(struct http_queue *q, struct slice user, struct http_turn *turn);
-/* Returns true if the user has a running or a waiting request. */
-bool http_queue_has_user(const struct http_queue *q, struct slice user);
 /* Removes a waiting request from the queue. Call this only before `begin` or `refuse` has run. Neither of
  * them runs afterwards. */
 void http_turn_cancel(struct http_turn *turn);

@@ -541,6 +541,11 @@ bool http_peer_name(const struct http_request *r, struct bytes *to)
     return stream_peer_name(&exchange_of(r)->conn->stream, to);
 }
 
+uint8_t *http_connection_proof(const struct http_request *r)
+{
+    return exchange_of(r)->conn->proof;
+}
+
 bool http_waits_for_client(const struct http_request *r)
 {
     const struct exchange *x = exchange_of(r);

@@ -98,6 +98,10 @@ void http_drop(struct http *h);
 /* Writes the subject of the client's TLS certificate to `to`. Returns false if the client has sent no
  * certificate. Call this inside the callback http_options.admit(). */
 bool http_peer_name(const struct http_request *r, struct bytes *to);
+/* Returns HTTP_PROOF_BYTES of memory that all requests of this connection share. The bytes are zero at first.
+ * login.h notes there which credentials the connection has proven. */
+enum { HTTP_PROOF_BYTES = 32 };
+uint8_t *http_connection_proof(const struct http_request *r);
 /* Returns true if the request is waiting for its client: for more of the request's body before the response
  * has begun, or for the client to read the response. */
 bool http_waits_for_client(const struct http_request *r);

@@ -4,23 +4,22 @@
 #include "base/check.h"
 #include "base/text/utf8.h"
 #include "net/client/client_security.h"
-#include "net/http/queue.h"
 #include "proto/schema/Metadata.h"
 
-enum { TURNS = 16, WAITING_MAX = 128, REFUSAL_MS = 500 };
+enum { REFUSAL_MS = 500 };
+enum { GATE_CONNS = 512 }; /* The port's other connections are for the requests that wait for a worker. */
 
 static const enum sasl_mechanism mechanisms[] = {SASL_SCRAM_SHA_512, SASL_SCRAM_SHA_256, SASL_PLAIN};
 
 struct sql_logins {
     struct client_options own;
     int n_mechanisms;
-    struct http_queue turns; /* Client addresses take turns at having their passwords checked. */
-    struct login_cache cache;
+    struct login_gate gate;
 };
 
 struct login {
     struct sql_logins *all;
-    struct http_turn turn; /* is held through the delay of a refusal too, which slows a guesser down */
+    struct login_turn at_gate; /* is held through the delay of a refusal too, which slows a guesser down */
     void (*done)(struct http_request *r, const char *principal);
     struct http_credentials given;
     /* cached.hint is the index of the mechanism to try. The cache keeps it, so that the brokers log no failed
@@ -44,8 +43,9 @@ static bool is_usable_password(const struct http_credentials *c)
 
 static void accept_login(struct login *l)
 {
-    struct http_request *r = l->turn.request;
+    struct http_request *r = l->at_gate.turn.request;
 
+    login_gate_leave(&l->at_gate, true);
     l->done(r, arena_printf(&r->arena, "User:%.*s", STR(l->given.user)));
 }
 
@@ -53,11 +53,11 @@ static void refuse_login(struct timer *timer)
 {
     struct login *l = container_of(timer, struct login, refusal);
 
-    http_turn_end(&l->turn);
+    login_gate_leave(&l->at_gate, false);
     if (l->is_refused)
-        http_respond_text(l->turn.request, 401, "The name or the password is wrong.");
+        http_respond_text(l->at_gate.turn.request, 401, "The name or the password is wrong.");
     else
-        http_respond_text(l->turn.request, 503,
+        http_respond_text(l->at_gate.turn.request, 503,
                           "The password can't be checked, because the cluster doesn't respond.");
 }
 
@@ -70,8 +70,7 @@ static void on_client_closed(void *login)
 
     if (l->call.err == E_OK) {
         l->cached.expires = loop_now(l->all->own.net) + SQL_LOGIN_CACHE_MS * NS_PER_MS;
-        login_cache_add(&l->all->cache, &l->cached);
-        http_turn_end(&l->turn);
+        login_cache_add(&l->all->gate.cache, &l->cached);
         accept_login(l);
     } else if (l->is_refused && ++l->tries < l->all->n_mechanisms) {
         l->cached.hint = (l->cached.hint + 1) % l->all->n_mechanisms;
@@ -94,7 +93,7 @@ static void on_response(struct client_call *call)
  * permission, so it succeeds exactly if the login does. */
 static void try_mechanism(struct login *l)
 {
-    struct arena *a = &l->turn.request->arena;
+    struct arena *a = &l->at_gate.turn.request->arena;
     struct MetadataRequest *in = proto_new(&MetadataRequest_type, a, 1);
     struct client_options options = l->all->own;
 
@@ -111,11 +110,10 @@ static void try_mechanism(struct login *l)
 
 static void begin_check(struct http_turn *turn)
 {
-    struct login *l = container_of(turn, struct login, turn);
+    struct login *l = container_of(turn, struct login, at_gate.turn);
     const int64_t now = loop_now(l->all->own.net);
 
-    if (login_cache_find(&l->all->cache, turn->request, &l->given, SLICE(""), now, &l->cached)) {
-        http_turn_end(turn);
+    if (login_cache_find(&l->all->gate.cache, turn->request, &l->given, SLICE(""), now, &l->cached)) {
         accept_login(l);
         return;
     }
@@ -123,16 +121,17 @@ static void begin_check(struct http_turn *turn)
     try_mechanism(l);
 }
 
-/* A cached password takes a turn too. Otherwise a guesser would never have to wait for a refusal. */
 void sql_log_in(struct sql_logins *all, struct http_request *r,
                 void (*done)(struct http_request *r, const char *principal))
 {
     struct login *l = arena_alloc(&r->arena, sizeof(*l));
 
-    *l = (struct login){
-        .all = all, .turn = {.request = r, .begin = begin_check}, .done = done, .refusal.fire = refuse_login};
+    *l = (struct login){.all = all,
+                        .at_gate.turn = {.request = r, .begin = begin_check},
+                        .done = done,
+                        .refusal.fire = refuse_login};
     if (http_read_credentials(r, &l->given) && is_usable_password(&l->given))
-        http_queue_add(&all->turns, slice_of(r->peer.ip, sizeof(r->peer.ip)), &l->turn);
+        login_gate_enter(&all->gate, &l->at_gate, &l->given);
     else
         http_respond_text(r, 401, "Log in with the name and the password of a user of this cluster.");
 }
@@ -147,19 +146,17 @@ struct sql_logins *sql_logins_new(const struct client_options *own)
 
     all->own = *own;
     all->n_mechanisms = (int)(sizeof(mechanisms) / sizeof(mechanisms[0])) - skips_plain;
-    http_queue_init(&all->turns, own->io, own->net, TURNS, WAITING_MAX);
-    login_cache_init(&all->cache, own->io);
+    login_gate_init(&all->gate, own->io, own->net, GATE_CONNS);
     return all;
 }
 
 void sql_logins_stop(struct sql_logins *all)
 {
-    http_queue_stop(&all->turns);
+    login_gate_stop(&all->gate);
 }
 
 void sql_logins_drop(struct sql_logins *all)
 {
-    http_queue_drop(&all->turns);
-    login_cache_drop(&all->cache);
+    login_gate_drop(&all->gate);
     heap_free(io_heap(all->own.io), all);
 }

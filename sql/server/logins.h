@@ -4,8 +4,7 @@
  * Loop:   the HTTP server's loop. Another loop may create and drop the `struct sql_logins`.
  * Memory: comes from the request's arena, and from the cache of net/http/login.h.
  * Always: 1. A password that was changed or deleted stops working within SQL_LOGIN_CACHE_MS.
- *         2. A wrong password is refused after half a second, and each client address has at most four
- *            attempts at a time. */
+ *         2. A wrong password is refused after half a second. net/http/login.h limits the attempts. */
 #pragma once
 #include "net/client/client.h"
 #include "net/http/login.h"

@@ -200,14 +200,50 @@ def test_a_slow_request_keeps_a_turn_that_no_other_user_needs(tmp_path):
     assert {response_of(connection)[0] for connection in slow} == {200}
 
 
-def test_wrong_passwords_hold_up_only_their_address(tmp_path):
-    """Another address has its own turns. From the same one, a right password looks like one more guess, even if it is in the cache."""
-    node = small_node(tmp_path, [*LOGIN, f"connection.failed.authentication.delay.ms={LIMIT * 1000}"])
-    known = Client(node.registry, "ann:a")
-    assert known.code() == 200
-    guesses = [Client(node.registry, f"ann:{i}").send("GET", "/") for i in range(4 + WAITING + 10)]
+def flood(node, logins, n_running):
+    """Fills the queue of logins from one address. The node must refuse wrong passwords only after the test."""
+    guesses = [Client(node.registry, login).send("GET", "/") for login in itertools.islice(logins, n_running + WAITING + 10)]
     assert await_responses(guesses, 10) == [503] * 10
-    assert (known.code(), Client(node.registry, "bob:b", source="127.0.0.2").code()) == (503, 200)
+
+
+SLOW_REFUSALS = [*LOGIN, f"connection.failed.authentication.delay.ms={LIMIT * 1000}"]
+
+
+def test_wrong_passwords_hold_up_only_their_name_at_their_address(tmp_path):
+    """There, a right password on a new connection looks like one more guess, even if it is in the cache."""
+    node = small_node(tmp_path, SLOW_REFUSALS)
+    ann = Client(node.registry, "ann:a")
+    assert ann.code() == 200
+    flood(node, (f"ann:{i}" for i in itertools.count()), 1)
+    assert ann.code() == 503
+    assert Client(node.registry, "bob:b").code() == 200
+    assert Client(node.registry, "ann:a", source="127.0.0.2").code() == 200
+
+
+def test_new_names_give_a_guesser_no_more_than_four_turns(tmp_path):
+    """So guessing stays slow, and other addresses have their turns."""
+    node = small_node(tmp_path, SLOW_REFUSALS)
+    flood(node, (f"name{i}:x" for i in itertools.count()), 4)
+    assert Client(node.registry, "bob:b", source="127.0.0.2").code() == 200
+
+
+def test_only_the_credentials_that_a_connection_has_proven_skip_the_queue(tmp_path):
+    """Bob's password is in the cache, but was proven on another connection."""
+    node = small_node(tmp_path, SLOW_REFUSALS)
+    ann, bob = Client(node.registry, "ann:a"), Client(node.registry, "bob:b")
+    connection = ann.connect()
+    assert response_of(ann.send("GET", "/schemas/types", on=connection))[0] == bob.code() == 200
+    flood(node, (f"name{i}:x" for i in itertools.count()), 4)
+    assert response_of(ann.send("GET", "/schemas/types", on=connection))[0] == 200
+    assert response_of(bob.send("GET", "/schemas/types", on=connection))[0] == 503
+
+
+def test_the_names_of_an_address_take_turns(tmp_path):
+    """Four names hold all turns, and have 28 more guesses waiting. Bob waits for one guess of each, and not for all."""
+    node = small_node(tmp_path, [*LOGIN, "connection.failed.authentication.delay.ms=500"])
+    guesses = [Client(node.registry, f"name{i % 4}:x").send("GET", "/") for i in range(WAITING)]
+    assert Client(node.registry, "bob:b").code() == 200
+    assert len(await_responses(guesses, 1)) < WAITING - 4
 
 
 # ---- the stop ----

@@ -1,6 +1,8 @@
 """`weir sql server` on a cluster with logins and ACLs. Its own user has only the rights that docs/security.md names."""
+import contextlib
 import json
 import re
+import ssl
 import time
 from pathlib import Path
 
@@ -9,6 +11,7 @@ import pytest
 from harness.certificates import Authority
 from harness.node import Node
 from harness.wait import until
+from schemas.connections import Client
 from sql.rest import Caller, Server, insert
 
 
@@ -81,6 +84,35 @@ def test_a_wrong_password_is_refused_slowly_and_like_an_unknown_user(s):
     began = time.monotonic()
     wrong, unknown = s.caller("alice:secret:bob").call("/info"), s.caller('no"body,=:x').call("/info")
     assert wrong == unknown and wrong.code == 40100 and time.monotonic() - began >= 1
+
+
+def test_wrong_passwords_keep_no_other_caller_of_their_address_out(s):
+    """The 40 guesses take 20 s, and Bob is served before most of them."""
+    guesses = [Client(s.server.url, f"nobody:{i}", ca=s.authority.file).send("GET", "/info") for i in range(40)]
+    assert s.bob.call("/info").status == 200
+    answered = 0
+    for guess in guesses:
+        guess.sock.setblocking(False)
+        with contextlib.suppress(ssl.SSLWantReadError):
+            answered += bool(guess.sock.recv(1))
+    assert answered < 30
+
+
+def test_a_renewed_certificate_needs_no_restart(s, tmp_path):
+    """A damaged file leaves the old certificate in use, and an open connection goes on."""
+    first, second, file = Authority(tmp_path / "first"), Authority(tmp_path / "second"), tmp_path / "sql.pem"
+    Path(first.issue("sql")).rename(file)
+    (tmp_path / "tls").write_text(f"ssl.keystore.location={file}")
+    server = Server(tmp_path / "server", s.node, *s.login("sql"), "--tls-config", tmp_path / "tls", "--service-id", "renewed")
+    file.write_text("half a file")
+    server.wait_for_output("the old ones stay")
+    old = Client(server.url, "bob:secret:bob", ca=first.file)
+    connection = old.connect()
+    Path(second.issue("sql")).rename(file)
+    server.wait_for_output("use the changed certificates")
+    assert Caller(server, "--cacert", second.file, "--user", "bob:secret:bob").call("/info", None, "--http2").status == 200
+    assert old.send("GET", "/info", on=connection).getresponse().status == 200
+    server.stop()
 
 
 @pytest.mark.soak

@@ -295,6 +295,28 @@ TEST(monitor, wrong_logins_leave_room_for_health_checks)
         free(v[i]);
 }
 
+/* A flood of wrong passwords doesn't keep Prometheus out, even if both have the same address. */
+TEST(monitor, wrong_logins_leave_room_for_another_user)
+{
+    static const char *const login[] = {
+        "metrics.listener=:9404", "metrics.security.protocol=SASL_PLAINTEXT", "sasl.enabled.mechanisms=PLAIN",
+        "sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_p=\"q\";",
+        "connection.failed.authentication.delay.ms=5000"};
+    struct node_world *w = node_world_new(3, 1, login, 5);
+    struct getter *v[PORT_CONNS_MAX];
+
+    for (int i = 0; i < PORT_CONNS_MAX; i++)
+        v[i] = get_begin(w, GET_AS("/metrics", "localhost", "Authorization: Basic YTpi\r\n"));
+    node_run(w, 100);
+    check_response(w, GET_AS("/metrics", "localhost", "Authorization: Basic cDpx\r\n"), "HTTP/1.1 200 ",
+                   "weir_");
+    for (int i = 0; i < PORT_CONNS_MAX; i++)
+        CHECK(!memmem(v[i]->got.p ?: (void *)"", v[i]->got.len, " 401 ", 5)); /* the flood still waits */
+    node_world_drop(w);
+    for (int i = 0; i < PORT_CONNS_MAX; i++)
+        free(v[i]);
+}
+
 /* Commits the offset for n partitions, and waits for the coordinator if necessary. */
 static void commit(struct node_world *w, const char *group, const char *topic, int first, int n,
                    int64_t offset, struct slice metadata)

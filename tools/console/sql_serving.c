@@ -3,11 +3,13 @@
 #include "tools/console/sql_serving.h"
 #include "base/call.h"
 #include "base/check.h"
+#include "base/crypto/crypto.h"
 #include "base/system/threads.h"
 #include "base/text/text.h"
 #include "metadata/acl.h"
 #include "metadata/image.h"
 #include "net/client/client_security.h"
+#include "net/key_file.h"
 #include "proto/schema/DescribeAcls.h"
 #include "proto/schema/DescribeConfigs.h"
 #include "proto/schema/Metadata.h"
@@ -18,6 +20,7 @@
 #include "tools/cli/connect_advice.h"
 #include "tools/cli/settings.h"
 #include "tools/client/session.h"
+#include <stdio.h>
 #include <unistd.h>
 
 enum { TICK_MS = 100, RULES_MS = 1000, RETURN_MEMORY_MS = 10000 };
@@ -28,6 +31,8 @@ struct server {
     struct sql_routes routes;
     struct addr at;
     struct tls_context *tls;
+    struct properties tls_settings;
+    uint8_t tls_digest[DIGEST_MAX]; /* of the files that tls_settings names, as they were last read */
     struct http *http;
     enum err listen_err;
     struct msg msg;
@@ -160,7 +165,9 @@ static bool check_creator(void *server, const struct sql_definition *d, struct s
     return ok;
 }
 
-/* The main thread's work until the server stops: keeps the ACLs up to date, and frees idle producers and
+static void renew_certificates(struct server *s);
+
+/* The main thread's work until the server stops: keeps the ACLs and certificates up to date, and frees idle producers and
  * memory. If reading the ACLs takes long, they are read less often, so that this takes about a tenth of the
  * time. */
 static void watch_cluster(struct server *s, const struct sql_service *service)
@@ -180,6 +187,8 @@ static void watch_cluster(struct server *s, const struct sql_service *service)
         }
         if (began_ms < due_ms)
             continue;
+        renew_certificates(s);
+
         const bool ok = update_rights(s, &e);
 
         if (strcmp(e.message, logged.message) != 0)
@@ -221,6 +230,66 @@ static void run_on_loop(struct server *s, msg_fn run)
 {
     loop_post(s->tool->net, &s->msg, run);
     system_semaphore_wait(&s->loop_done);
+}
+
+/* ---- certificates ---- */
+
+static const char *get_setting(const void *settings, const char *name)
+{
+    return properties_get(settings, name);
+}
+
+/* Returns true if a file that --tls-config names has changed since the last call. */
+static bool have_certificates_changed(struct server *s)
+{
+    struct bytes files = {.heap = s->tool->heap};
+    uint8_t digest[DIGEST_MAX] = {0};
+
+    each (setting, s->tls_settings)
+        if (strstr(setting->name, ".location") && setting->value)
+            (void)key_file_read(s->tool->io, setting->value, &files); /* A failure is a change too. */
+    digest_make(DIGEST_SHA512, bytes_slice(&files), digest);
+    bytes_drop(&files);
+
+    const bool has_changed = memcmp(digest, s->tls_digest, DIGEST_MAX) != 0;
+
+    memcpy(s->tls_digest, digest, DIGEST_MAX);
+    return has_changed;
+}
+
+static enum err read_certificates(struct server *s, char *why, size_t why_size, struct tls_context **out)
+{
+    const struct security_settings settings = {.get = get_setting, .arg = &s->tls_settings};
+
+    return tls_context_new(s->tool->io, &settings, true, why, why_size, out);
+}
+
+static void use_certificates(struct msg *msg)
+{
+    struct server *s = container_of(msg, struct server, msg);
+
+    http_set_tls(s->http, s->tls);
+    wake_main_thread(msg);
+}
+
+/* Gives new connections the certificates that the files have now. If those can't be used, for example because
+ * a file is half written, the old ones stay until the files change again. */
+static void renew_certificates(struct server *s)
+{
+    struct tls_context *old = s->tls, *renewed;
+    char why[512], line[700];
+
+    if (!old || !have_certificates_changed(s))
+        return;
+    if (read_certificates(s, why, sizeof(why), &renewed)) {
+        snprintf(line, sizeof(line), "the changed certificates can't be used, so the old ones stay: %s", why);
+        s->options->log(NULL, line);
+        return;
+    }
+    s->tls = renewed;
+    run_on_loop(s, use_certificates);
+    tls_context_unref(old);
+    s->options->log(NULL, "new connections use the changed certificates");
 }
 
 /* ---- the start ---- */
@@ -306,9 +375,16 @@ static void serve(struct server *s)
     sql_commands_drop(shared->commands);
 }
 
-static const char *get_setting(const void *settings, const char *name)
+static void read_tls_config(struct server *s, const char *path)
 {
-    return properties_get(settings, name);
+    char why[512];
+
+    if (!tool_read_properties(s->tool, path, &s->tls_settings) ||
+        !tool_expand_settings(s->tool, &s->tls_settings))
+        return;
+    (void)have_certificates_changed(s); /* The digest comes first, so that no renewal is missed. */
+    if (read_certificates(s, why, sizeof(why), &s->tls))
+        tool_usage(s->tool, "%s: %s", path, why);
 }
 
 static bool read_listener_flags(struct server *s)
@@ -316,18 +392,14 @@ static bool read_listener_flags(struct server *s)
     struct tool *t = s->tool;
     const char *host = flag_text(&t->flags, "host"), *tls_path = flag_text(&t->flags, "tls-config");
     const int64_t port = flag_number(&t->flags, "port");
-    struct properties tls = {0};
-    char why[512];
 
     s->at.port = (uint16_t)port;
     if (port != s->at.port)
         tool_usage(t, "--port takes a number up to %d", UINT16_MAX);
     else if (!ip_parse(SLICE(host), s->at.ip))
         tool_usage(t, "--host takes an IP address, such as 0.0.0.0, not \"%s\"", host);
-    else if (tls_path && tool_read_properties(t, tls_path, &tls) && tool_expand_settings(t, &tls) &&
-             tls_context_new(t->io, &(struct security_settings){.get = get_setting, .arg = &tls}, true, why,
-                             sizeof(why), &s->tls))
-        tool_usage(t, "%s: %s", tls_path, why);
+    else if (tls_path)
+        read_tls_config(s, tls_path);
     s->routes.is_on_loopback = ip_is_loopback(s->at.ip);
     return !t->ended;
 }

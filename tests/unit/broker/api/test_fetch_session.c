@@ -202,6 +202,7 @@ TEST(fetch_session, evicts_only_idle_sessions)
     CHECK_OK(fetch_session_open(g.sessions, g.user, make_request(&g, 0, 0, 1, 0), 12, 12, 1001, &s));
     CHECK(s && s->id == 12);
     CHECK_EQ(fetch_sessions_count(g.sessions), 1);
+    CHECK_EQ(fetch_sessions_evicted(g.sessions), 1);
     fetch_session_close(s);
     rig_end(&g);
 }

@@ -475,6 +475,26 @@ static bool has_proposed_again(void *arg)
     return count_log_lines(arg, TR_isr_proposed_quietly) > 0;
 }
 
+/* The metrics count a proposal that the controller refuses as a failed change of the ISR, and not as an expansion. */
+TEST(sick_node, a_refused_proposal_counts_as_failed)
+{
+    struct world w;
+    uint64_t failed = 0, expanded = 0;
+
+    world_init_apart(&w);
+    for (int i = 0; i < 3; i++)
+        expanded -= three_nodes_log_count(&w.nodes, i, TR_isr_expansion_accepted);
+    report_damage(&w, REPLICA_DAMAGED);
+    three_nodes_run(&w.nodes, 10000);
+    for (int i = 0; i < 3; i++) {
+        failed += three_nodes_log_count(&w.nodes, i, TR_isr_change_failed);
+        expanded += three_nodes_log_count(&w.nodes, i, TR_isr_expansion_accepted);
+    }
+    CHECK(failed > 0);
+    CHECK_EQ(expanded, 0);
+    three_nodes_drop(&w.nodes);
+}
+
 /* A proposal is held up in the network, and its repetition is refused. Records then commit without the follower. So the first request must
  * not add that follower when it arrives, though the follower is well by then. */
 TEST(sick_node, a_late_copy_of_a_refused_proposal_is_not_accepted)

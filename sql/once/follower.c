@@ -4,6 +4,7 @@
  * restart. */
 #include "sql/once/follower.h"
 #include "base/check.h"
+#include "sql/common/disk.h"
 #include "sql/once/cache.h"
 
 enum {
@@ -255,6 +256,8 @@ static enum step follow_step(struct follower *f)
     const enum sql_read read = sql_reader_next(f->reader, &record, &f->error);
     const int64_t time_ms = now_ms(f);
 
+    if (!sql_disk_check(&f->error))
+        return FAILED;
     if (time_ms - c->active_ms >= PAUSE_MS)
         return CONNECT_AGAIN;
     if (read == SQL_READ_FAILED || (read == SQL_READ_RECORD && !apply_record(f, &record)))
@@ -341,6 +344,7 @@ void *once_follow_topic(void *copy)
     struct follower f = {.copy = c, .contents = &c->file.contents, .key.heap = heap, .packed.heap = heap};
     const size_t n_slots = (size_t)sql_source_slots(c->source);
     bool *is_used = heap_alloc(heap, n_slots);
+    struct sql_disk_use disk_use;
 
     memset(is_used, true, (size_t)c->source->columns.n + ONCE_COPIED_PSEUDO_COLUMNS);
     f.decoder = sql_decoder_new(heap, c->cluster, c->source, is_used);
@@ -348,12 +352,14 @@ void *once_follow_topic(void *copy)
     f.row = heap_array(heap, *f.row, n_slots);
     arena_init(&f.arena, heap, SIZE_MAX);
     arena_init(&f.scratch, heap, SIZE_MAX);
+    sql_disk_begin(&disk_use, "copies of tables"); /* All callers share the copies, so they are one user. */
     open_file(&f);
     follow_until_ended(&f);
     c->has_ended = true;
     pthread_mutex_lock(&c->lock);
     once_copy_file_close(&c->file);
     pthread_mutex_unlock(&c->lock);
+    sql_disk_end(&disk_use);
     sql_decoder_drop(f.decoder);
     heap_free(heap, f.row);
     heap_free(heap, is_used);

@@ -1,4 +1,5 @@
 #include "sql/once/step.h"
+#include "sql/common/disk.h"
 #include "sql/once/standard.h"
 
 enum {
@@ -179,6 +180,8 @@ bool once_goes_on(struct once_query *q)
         sql_fail_interrupted(&q->database.error);
         q->database.has_failed = true;
     }
+    if (!q->database.has_failed && !sql_disk_check(&q->database.error))
+        q->database.has_failed = true;
     return !q->database.has_failed;
 }
 

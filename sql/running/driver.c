@@ -7,6 +7,7 @@
  * schema, the record's key and value follow in the same form. The format has the version of the work. */
 #include "sql/running/driver.h"
 #include "base/check.h"
+#include "sql/common/disk.h"
 #include "sql/flow/state.h"
 
 enum {
@@ -196,6 +197,8 @@ enum sql_read sql_driver_step(struct sql_driver *d, struct sql_error *e)
         sql_fail_interrupted(e);
         return SQL_READ_FAILED;
     }
+    if (!sql_disk_check(e))
+        return SQL_READ_FAILED;
     if (began_ms >= d->refresh_due_ms) {
         if (!sql_merge_refresh(d->merge, e))
             return SQL_READ_FAILED;

@@ -11,6 +11,7 @@
 #include "base/containers/list.h"
 #include "base/reason.h"
 #include "base/text/text.h"
+#include "sql/common/disk.h"
 #include "sql/common/state_dir.h"
 #include <errno.h>
 #include <inttypes.h>
@@ -149,6 +150,7 @@ static bool commit_with_record(struct sql_store *s, const char *key, const char 
 void sql_configure_sqlite(void)
 {
     (void)sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0);
+    sql_disk_install(NULL);
 }
 
 static bool fail_file(struct sql_store *s, struct sql_error *e)

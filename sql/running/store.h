@@ -24,7 +24,7 @@
 #include "sql/types/output.h"
 
 /* Turns off SQLite's memory statistics, for which each allocation would take a lock that all threads share.
- * Call it before the process first uses SQLite. */
+ * Also lets SQLite count its files (common/disk.h). Call it before the process first uses SQLite. */
 void sql_configure_sqlite(void);
 
 /* Identifies a process that runs a query. */

@@ -6,6 +6,7 @@
 #include "base/system/threads.h"
 #include "base/text/ip.h"
 #include "net/http/queue.h"
+#include "sql/common/disk.h"
 #include <inttypes.h>
 #include <pthread.h>
 #include <time.h>
@@ -584,6 +585,8 @@ void sql_job_explain_error(struct sql_job *job, struct sql_error *e)
 {
     const struct job *j = container_of(job, struct job, public);
 
+    if (!sql_disk_check(e)) /* An eviction explains a failed write. */
+        return;
     if (e->interrupted && j->reason.message[0])
         *e = j->reason;
     else if (e->interrupted && j->has_timed_out)
@@ -600,10 +603,13 @@ static void run_handler(struct worker *w)
 {
     struct sql_job *job = &w->job->public;
     const struct arena of_request = job->arena;
+    struct sql_disk_use disk_use;
 
     w->job->began_computing_ms = computed_ms();
     arena_init(&job->arena, w->heap, SIZE_MAX);
+    sql_disk_begin(&disk_use, job->shared->has_logins ? job->principal : NULL);
     w->job->handler->run(job);
+    sql_disk_end(&disk_use);
     arena_drop(&job->arena);
     job->arena = of_request;
 }

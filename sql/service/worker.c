@@ -2,6 +2,7 @@
 #include "sql/service/worker.h"
 #include "base/reason.h"
 #include "base/system/threads.h"
+#include "sql/common/disk.h"
 #include <stdio.h>
 
 enum { RIGHTS_INTERVAL_MS = 10000, RIGHTS_RETRY_MS = 1000 };
@@ -75,6 +76,8 @@ static enum sql_step take_step(struct sql_worker *w, struct sql_feeder_watch *wa
     const char *feeder;
     char awaited[256];
 
+    if (!sql_disk_check(e))
+        return SQL_STEP_FAILED;
     if (sql_cluster_quota_wait_ms(w->cluster) > 0)
         return sql_task_hold(w->task, "its creator's quota producer_byte_rate", e);
     if (!sql_feeder_watch_check(watch, &feeder, e))
@@ -89,6 +92,9 @@ static enum sql_step take_step(struct sql_worker *w, struct sql_feeder_watch *wa
  * error. */
 static bool run_task(struct sql_worker *w, struct sql_error *e)
 {
+    if (!sql_disk_readmit(w->place->options.state_dir, e))
+        return false;
+
     struct sql_feeder_watch *watch =
         sql_feeder_watch_new(w->place->heap, w->cluster, w->place->options.service_id, &w->feeders);
     enum sql_step step = sql_task_start(w->task, e) ? SQL_STEP_BUSY : SQL_STEP_FAILED;
@@ -100,7 +106,7 @@ static bool run_task(struct sql_worker *w, struct sql_error *e)
     }
     sql_feeder_watch_drop(watch);
     sql_task_stop(w->task);
-    return step != SQL_STEP_FAILED;
+    return sql_disk_check(e) && step != SQL_STEP_FAILED; /* An eviction explains a failed write. */
 }
 
 /* Reports the query's error, and waits until `delay_ms` after the failure. A query that has moved or was
@@ -125,8 +131,10 @@ static void *run_worker(void *arg)
 {
     struct sql_worker *w = arg;
     struct sql_error e;
+    struct sql_disk_use disk_use;
     int delay_ms = 0;
 
+    sql_disk_begin(&disk_use, w->definition->creator);
     do {
         const int64_t began_ms = now_ms(w);
 
@@ -138,6 +146,7 @@ static void *run_worker(void *arg)
             back_off(w, delay_ms, &e);
         }
     } while (rest(w));
+    sql_disk_end(&disk_use);
     w->has_ended = true;
     return NULL;
 }

@@ -17,13 +17,24 @@
  *    one.
  * 5. A query is loaded only if its state's topic is _weir-sql-<service id>-<query id>-<8 hex digits>. Servers
  *    write to that topic, and TERMINATE deletes it, so a copied or forged record must not name one of another
- *    service id. */
+ *    service id.
+ *
+ * A *snapshot* repeats all entries, so that a new reader needn't read the history before it. Its records are
+ *
+ *     {"snapshot":5519,"part":0,"last":true,"after":{"version":3,"id":8127,"offset":2},"format":1,"edits":[EDIT…]}
+ *
+ * where each EDIT also has "since", the version that has defined the entry.
+ *
+ * 6. A snapshot only saves time. Its records have no version, so they never count, and 0.4.0 skips them. A
+ *    reader uses a snapshot only if it can load all parts, and finds the change of "after" at that offset.
+ * 7. The history stays in the topic, because 0.4.0 reads it from offset 0. */
 #include "sql/catalog/catalog.h"
 #include "base/containers/map.h"
 #include "base/text/text.h"
 #include "metadata/topic_name.h"
 #include "sql/common/report.h"
 #include "sql/syntax/parse.h"
+#include <inttypes.h>
 
 enum {
     FORMAT = 1,
@@ -33,7 +44,12 @@ enum {
     MEMORY_MAX = 64 << 20,
     WAIT_MS = 20,
     READ_BACK_MS = 30000,
+    HISTORY_BYTES_MIN = 256 << 10, /* A shorter history is read too quickly to need a snapshot. */
+    PART_BYTES = 256 << 10,        /* of a snapshot's record, unless one entry is larger */
+    SEARCH_RECORDS = 256,          /* how far from the topic's end the search for a snapshot begins */
 };
+
+#define SNAPSHOT_PREFIX "{\"snapshot\":"
 
 static const char *const kind_names[SQL_EDIT_KINDS] = {"source", "type", "query", "pause", "resume"};
 
@@ -62,6 +78,7 @@ struct sql_catalog {
     struct sql_catalog_image image;
     int64_t next_offset;
     int64_t last_offset, last_id; /* of the last record that has counted */
+    size_t history_bytes;         /* of the records that have counted since the last record of a snapshot */
     /* The id of the record that this process has written; 0 once that record has counted. */
     int64_t pending_id;
 };
@@ -74,9 +91,11 @@ bool sql_check_service_id(const char *service_id, struct sql_error *e)
 
 /* ---- the stored form ---- */
 
-static void save_edit(struct json *j, struct arena *a, const struct sql_edit *edit)
+static void save_edit(struct json *j, struct arena *a, const struct sql_edit *edit, int64_t since)
 {
     json_open(j, NULL, '{');
+    if (since > 0)
+        json_int(j, "since", since);
     json_str(j, "kind", kind_names[edit->kind]);
     json_str(j, "name", edit->name);
     if (edit->text)
@@ -105,7 +124,7 @@ static struct bytes save_change(const struct sql_catalog *c, const struct sql_ed
     json_int(&j, "format", FORMAT);
     json_open(&j, "edits", '[');
     each (edit, *edits)
-        save_edit(&j, &arena, edit);
+        save_edit(&j, &arena, edit, 0);
     json_close(&j, ']');
     json_close(&j, '}');
     arena_drop(&arena);
@@ -188,7 +207,6 @@ static void apply_entry(struct sql_catalog *c, struct layer *layer, struct entry
     struct entry *old = map_get(names, SLICE(entry->edit.name));
 
     if (has_value(entry)) {
-        entry->version = c->image.version;
         entry->is_paused = old && old->is_paused;
         layer->memory += arena_size(&entry->arena);
         map_put(names, SLICE(entry->edit.name), entry);
@@ -219,9 +237,9 @@ static bool has_own_state(const struct sql_catalog *c, struct arena *a, const st
     return strlen(digits) == 8 && strspn(digits, "0123456789abcdef") == 8;
 }
 
-enum mode { CHECK_ONLY, APPLY };
+enum mode { CHECK_ONLY, APPLY, APPLY_SNAPSHOT };
 
-/* Loads all edits of a change, and with APPLY applies them to the layer. If any edit is invalid, or the
+/* Loads all edits of a change, and unless `mode` is CHECK_ONLY applies them to the layer. If any edit is invalid, or the
  * catalog would grow too large, none is applied. */
 static bool load_change(struct sql_catalog *c, struct layer *layer, const struct doc *change, enum mode mode,
                         struct sql_error *e)
@@ -236,6 +254,7 @@ static bool load_change(struct sql_catalog *c, struct layer *layer, const struct
         struct entry *entry = *vector_add(c->heap, &entries) = heap_alloc(c->heap, sizeof(*entry));
 
         arena_init(&entry->arena, c->heap, SIZE_MAX);
+        entry->version = mode == APPLY_SNAPSHOT ? get_number(doc_at(edits, i), "since") : c->image.version;
         ok = load_edit(&entry->arena, doc_at(edits, i), &entry->edit, &why);
         if (ok && entry->edit.definition && layer == &c->shared)
             ok = has_own_state(c, &entry->arena, entry->edit.definition);
@@ -246,7 +265,7 @@ static bool load_change(struct sql_catalog *c, struct layer *layer, const struct
         }
     }
     each_value (entry, entries)
-        if (ok && mode == APPLY)
+        if (ok && mode != CHECK_ONLY)
             apply_entry(c, layer, entry);
         else
             drop_entry(c, entry);
@@ -391,25 +410,30 @@ static void forget_topic(struct sql_catalog *c)
 {
     clear_layer(c, &c->shared);
     c->image.version = c->image.unreadable = c->next_offset = c->last_offset = 0;
+    c->history_bytes = 0;
 }
 
 /* Applies a record if it is the first with the next version (invariant 2). Returns false if the record shows
- * that the topic was created again (invariant 4). */
-static bool replay(struct sql_catalog *c, const struct sql_record *record)
+ * that the topic was created again (invariant 4), or that a snapshot doesn't belong to it (invariant 6). */
+static bool replay(struct sql_catalog *c, const struct sql_record *record, bool is_first)
 {
+    const bool must_be_known = is_first && c->image.version > 0;
     struct arena scratch;
 
+    if (slice_starts_with(record->value, SNAPSHOT_PREFIX))
+        c->history_bytes = 0;
     arena_init(&scratch, c->heap, SIZE_MAX);
 
     const struct doc *change = parse_change(&scratch, record->value);
     const int64_t id = get_number(change, "id");
-    const bool is_same_topic = c->image.version == 0 || record->offset != c->last_offset || id == c->last_id;
+    const bool is_same_topic = !must_be_known || id == c->last_id;
     struct sql_error ignored;
 
     if (is_same_topic && get_number(change, "version") == c->image.version + 1) {
         c->image.version++;
         c->last_offset = record->offset;
         c->last_id = id;
+        c->history_bytes += record->value.len;
         if (id == c->pending_id)
             c->pending_id = 0;
         if (!load_change(c, &c->shared, change, APPLY, &ignored))
@@ -445,15 +469,82 @@ static bool read_changes(struct sql_catalog *c, int64_t end, struct sql_error *e
 
     if (!reader)
         return false;
-    do
+    for (bool is_first = true;; is_first = false) {
         read = sql_read_record(c->cluster, reader, &record, e);
-    while (read == SQL_READ_RECORD && replay(c, &record));
+        if (read != SQL_READ_RECORD || !replay(c, &record, is_first))
+            break;
+    }
     if (read == SQL_READ_RECORD)
         forget_topic(c);
     else if (read == SQL_READ_END)
         c->next_offset = end;
     sql_reader_close(reader);
     return read != SQL_READ_FAILED;
+}
+
+/* How far a reader has got with loading a snapshot. */
+struct snapshot_progress {
+    int64_t id, next_part;
+};
+
+/* Loads one record of a snapshot. After the last part, the catalog has the snapshot's version. */
+static void load_part(struct sql_catalog *c, const struct sql_record *record, struct snapshot_progress *p)
+{
+    struct arena scratch;
+    struct sql_error ignored;
+
+    arena_init(&scratch, c->heap, SIZE_MAX);
+
+    const struct doc *part = doc_parse(&scratch, record->value, NULL, NULL);
+    const struct doc *after = doc_get(part, "after");
+    const int64_t id = get_number(part, "snapshot"), number = get_number(part, "part");
+    const int64_t offset = get_number(after, "offset"), version = get_number(after, "version");
+    /* Each version takes a record, so these bounds also keep the next version from overflowing. */
+    const bool is_plausible = offset < record->offset && version > 0 && version - 1 <= offset;
+
+    if (number == 0) {
+        forget_topic(c);
+        *p = (struct snapshot_progress){.id = id};
+    }
+
+    const bool is_next = is_plausible && id == p->id && number == p->next_part;
+
+    if (is_next && load_change(c, &c->shared, part, APPLY_SNAPSHOT, &ignored)) {
+        p->next_part++;
+        if (doc_is(doc_get(part, "last"), DOC_TRUE)) {
+            c->image.version = version;
+            c->last_offset = offset;
+            c->last_id = get_number(after, "id");
+        }
+    }
+    arena_drop(&scratch);
+}
+
+/* Fills an empty catalog from a recent snapshot, if there is one. The search goes back four times as far each
+ * time. It ends at the topic's middle, because replaying all changes is then about as quick. */
+static bool load_snapshot(struct sql_catalog *c, int64_t end, struct sql_error *e)
+{
+    if (end / 2 > SEARCH_RECORDS && !check_start(c, e))
+        return false;
+    for (int64_t back = SEARCH_RECORDS; back < end / 2 && c->image.version == 0; back *= 4) {
+        const struct sql_range range = {.start = end - back, .end = end};
+        struct sql_reader *reader = sql_reader_open(c->cluster, c->topic, &range, 1, e);
+        enum sql_read read = reader ? SQL_READ_RECORD : SQL_READ_FAILED;
+        struct snapshot_progress progress = {0};
+        struct sql_record record;
+
+        while (read == SQL_READ_RECORD && c->image.version == 0) {
+            read = sql_read_record(c->cluster, reader, &record, e);
+            if (read == SQL_READ_RECORD && slice_starts_with(record.value, SNAPSHOT_PREFIX))
+                load_part(c, &record, &progress);
+        }
+        sql_reader_close(reader);
+        if (c->image.version == 0)
+            forget_topic(c); /* drops the parts of an incomplete snapshot */
+        if (read == SQL_READ_FAILED)
+            return false;
+    }
+    return true;
 }
 
 bool sql_catalog_refresh(struct sql_catalog *c, struct sql_error *e)
@@ -469,6 +560,8 @@ bool sql_catalog_refresh(struct sql_catalog *c, struct sql_error *e)
     if (end < c->next_offset ||
         end <= c->last_offset) /* The topic is shorter than it was, so it is a new one. */
         forget_topic(c);
+    if (c->image.version == 0)
+        ok = load_snapshot(c, end, e);
     while (ok && c->next_offset < end)
         ok = read_changes(c, end, e);
     build_image(c);
@@ -476,6 +569,12 @@ bool sql_catalog_refresh(struct sql_catalog *c, struct sql_error *e)
 }
 
 /* ---- writing ---- */
+
+/* An id has 52 bits, so that it stays exact in a reader of JSON that uses doubles. */
+static int64_t draw_id(struct sql_catalog *c)
+{
+    return (int64_t)(sql_cluster_random(c->cluster) >> 12) + 1;
+}
 
 /* Creates the catalog's topic if it is missing, and fails if its settings would delete records. An existing
  * topic may have other settings, because an administrator has created it, or a broker did so for some
@@ -537,13 +636,85 @@ static bool append(struct sql_catalog *c, struct slice value, struct sql_error *
     return ok;
 }
 
+/* A snapshot while it is written. */
+struct snapshot {
+    struct sql_writer *writer;
+    int64_t id, part;
+    struct bytes edits; /* of the next part, separated by commas */
+};
+
+static bool send_part(struct sql_catalog *c, struct snapshot *s, bool is_last, struct sql_error *e)
+{
+    struct bytes value = {.heap = c->heap};
+
+    bytes_printf(&value,
+                 SNAPSHOT_PREFIX "%" PRId64 ",\"part\":%" PRId64
+                                 ",\"last\":%s,\"after\":{\"version\":%" PRId64 ",\"id\":%" PRId64
+                                 ",\"offset\":%" PRId64 "},\"format\":%d,\"edits\":[%.*s]}",
+                 s->id, s->part++, is_last ? "true" : "false", c->image.version, c->last_id, c->last_offset,
+                 FORMAT, STR(bytes_slice(&s->edits)));
+
+    const struct sql_record record = {.timestamp = -1, .value = bytes_slice(&value)};
+    const bool ok = sql_writer_send(s->writer, c->topic, &record, e);
+
+    bytes_drop(&value);
+    s->edits.len = 0;
+    return ok;
+}
+
+static bool add_to_snapshot(struct sql_catalog *c, struct snapshot *s, const struct entry *entry,
+                            struct sql_error *e)
+{
+    struct bytes saved = {.heap = c->heap};
+    struct arena scratch;
+
+    arena_init(&scratch, c->heap, SIZE_MAX);
+    save_edit(&(struct json){.out = &saved}, &scratch, &entry->edit, entry->version);
+    if (entry->is_paused) {
+        bytes_add(&saved, ",", 1);
+        save_edit(&(struct json){.out = &saved}, &scratch,
+                  &(struct sql_edit){.kind = SQL_EDIT_PAUSE, .name = entry->edit.name}, 0);
+    }
+
+    const bool is_part_full = s->edits.len > 0 && s->edits.len + saved.len > PART_BYTES;
+    const bool ok = !is_part_full || send_part(c, s, false, e);
+
+    if (s->edits.len > 0)
+        bytes_add(&s->edits, ",", 1);
+    bytes_add(&s->edits, saved.p, saved.len);
+    bytes_drop(&saved);
+    arena_drop(&scratch);
+    return ok;
+}
+
+/* Writes a snapshot once the history since the last one outweighs the entries. So snapshots about double the
+ * topic at most. A process that has skipped a change writes none, because a newer release would then miss that
+ * change. After a failure, a later change tries again. */
+static void write_snapshot_if_due(struct sql_catalog *c)
+{
+    if (c->image.unreadable > 0 || c->history_bytes < max(c->shared.memory, (size_t)HISTORY_BYTES_MIN))
+        return;
+
+    struct sql_error ignored;
+    struct snapshot s = {
+        .writer = sql_writer_open(c->cluster, NULL, &ignored), .id = draw_id(c), .edits.heap = c->heap};
+    bool ok = s.writer != NULL;
+
+    for (int kind = 0; kind < NAMESPACES; kind++)
+        map_each (struct entry, entry, &c->shared.names[kind])
+            ok = ok && add_to_snapshot(c, &s, entry, &ignored);
+    if (ok && send_part(c, &s, true, &ignored))
+        (void)sql_writer_commit(s.writer, &ignored);
+    sql_writer_close(s.writer);
+    bytes_drop(&s.edits);
+}
+
 enum sql_commit sql_catalog_commit(struct sql_catalog *c, const struct sql_edits *edits, struct sql_error *e)
 {
     struct arena scratch;
 
     arena_init(&scratch, c->heap, SIZE_MAX);
-    /* The id has 52 bits, so that it stays exact in a reader of JSON that uses doubles. */
-    c->pending_id = (int64_t)(sql_cluster_random(c->cluster) >> 12) + 1;
+    c->pending_id = draw_id(c);
 
     struct bytes saved = save_change(c, edits);
     const struct doc *change = parse_change(&scratch, bytes_slice(&saved));
@@ -554,7 +725,10 @@ enum sql_commit sql_catalog_commit(struct sql_catalog *c, const struct sql_edits
     bytes_drop(&saved);
     if (!ok)
         return SQL_COMMIT_FAILED;
-    return c->pending_id ? SQL_COMMIT_CONFLICT : SQL_COMMIT_DONE;
+    if (c->pending_id)
+        return SQL_COMMIT_CONFLICT;
+    write_snapshot_if_due(c);
+    return SQL_COMMIT_DONE;
 }
 
 bool sql_catalog_commit_privately(struct sql_catalog *c, const struct sql_edits *edits, struct sql_error *e)

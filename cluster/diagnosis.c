@@ -66,7 +66,7 @@ static void brokers_check(struct examination *x)
             blame_broker(x, b, FINDING_BROKER_DOWN);
         } else if (b->hanging_dirs.n > 0) {
             continue; /* the hanging disk, which is reported later, explains why the broker is silent or late */
-        } else if (b->silent && !b->controller_only) {
+        } else if (b->silent && !b->controller_only && !b->status_error) {
             SUBJECT_PRINTF(x, &silent, "%d (%.*s:%d)", b->id, STR(b->host), b->port);
         } else if (b->status_error) {
             SUBJECT_PRINTF(x, &refusing, "%d", b->id);

@@ -98,7 +98,7 @@ struct view_broker {
     int64_t certificate_left_s;
     /* For how long the oldest transaction has been open, and the oldest compaction has been due. */
     int64_t transaction_age_ms, compaction_delay_ms;
-    /* The reason why the broker has refused to report its status, or NULL if it hasn't refused. */
+    /* Why the broker has refused to report its status, or why TLS or the login has failed. Otherwise NULL. */
     const char *status_error;
 };
 

@@ -101,8 +101,10 @@ static void call_deliver(struct msg *msg)
     call->done(call);
 }
 
-static const char *advice_for_untrusted(enum connect_problem problem)
+static const char *advice_for_untrusted(const struct node *node, enum connect_problem problem)
 {
+    if (config_bool(node->config, C_secure) && problem != CONNECT_WRONG_HOST)
+        return "With secure=true, all nodes need that setting and the same authority.pem";
     switch (problem) {
     case CONNECT_UNTRUSTED:
         return "This node's ssl.truststore.location must have the authority of that node's certificate";
@@ -136,7 +138,7 @@ static void log_untrusted(struct channel *ch, const struct connect_error *e)
 
     if (has_lasted && is_due && atomic_compare_exchange_strong(&node->untrusted_at, &last, now))
         TRACE(node->io, peer_untrusted, ch->o.to == DIAL_BROKERS ? "broker" : "controller", e->address,
-              e->detail[0] ? e->detail : "it uses another protocol", advice_for_untrusted(e->problem));
+              e->detail[0] ? e->detail : "it uses another protocol", advice_for_untrusted(node, e->problem));
 }
 
 bool channels_are_untrusted(const struct node *node, int64_t now)

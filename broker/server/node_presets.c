@@ -748,8 +748,9 @@ bool node_presets_find(struct io *io, const struct config_world *world, struct a
     else if (from->data || (from->path && !is_given(&builder, C_process_roles)))
         out->kind = NODE_ALONE;
     if (out->kind == NODE_GIVEN && wants_security(&builder))
-        set_error(&builder, "secure=true chooses the listeners itself: leave out process.roles, or set "
-                            "listeners, ssl.* and sasl.* instead");
+        set_error(&builder, "secure=true chooses the listeners itself, so it needs cluster.nodes or "
+                            "cluster.join, or a single node without process.roles. With listeners of your "
+                            "own, leave out secure=true, and set ssl.* and sasl.*");
     if (has_secret_files(&builder) && !is_given(&builder, C_secure))
         set_error(
             &builder,

@@ -11,7 +11,7 @@ TABLE = runpy.run_path(str(ROOT / "deploy/monitoring/table.py"))
 STATUS, PAGE, ALERT = "weir status and weir ui", "the status page", "the alerts"
 EXCUSED = {"NO_ALERT": {ALERT}, "NOT_IN_STATUS": {STATUS}, "NOT_ON_PAGE": {PAGE}, "ONLY_ALERT": {STATUS, PAGE}, "ONLY_IN_STATUS": {PAGE, ALERT}}
 # The facts that the diagnosis gets from only one of the two places that fill a view: field -> the finding that lacks the other place.
-ONE_SIDED = {"forbidden": "FORBIDDEN", "has_hidden_topics": "TOPICS_HIDDEN", "throttles": "THROTTLE_LEFT", "status_error": "NODE_SILENT",
+ONE_SIDED = {"forbidden": "FORBIDDEN", "has_hidden_topics": "TOPICS_HIDDEN", "throttles": "THROTTLE_LEFT",
              "stopped_queries": "SQL_QUERIES_FAIL", "is_controller_unknown": "CONTROLLER_UNKNOWN"}
 # These are one-sided too, but only add details: the page lists controllers, and status names the replicas in repair.
 DETAILS = {"controller_only", "in_repair"}

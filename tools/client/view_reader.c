@@ -363,6 +363,9 @@ void view_read_dirs(struct tool *t, struct view *v)
         const struct DescribeLogDirsResponse *dirs = calls[i] && !calls[i]->err ? calls[i]->out : NULL;
 
         view_add_dirs(session_arena(t), v, &v->brokers[i], dirs);
+        if (calls[i] && calls[i]->connect_error &&
+            connect_problem_is_lasting(calls[i]->connect_error->problem))
+            v->brokers[i].status_error = tool_call_error_text(t, calls[i]);
         if (dirs && !v->has_hidden_topics)
             v->has_hidden_topics = is_a_topic_hidden(t, v, dirs);
     }

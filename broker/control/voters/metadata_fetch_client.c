@@ -351,7 +351,8 @@ static void source_skip(struct metadata_fetch_client *f)
 static const char *describe_failure(enum err why)
 {
     if (why == E_EOF || why == E_RESET)
-        return "it has closed the connection, as it does while it starts or stops";
+        return "it has closed the connection, as it does while it starts or stops, and if it expects TLS or "
+               "a login from this node";
     if (why == E_INCONSISTENT_VOTER_SET)
         return "it runs Apache Kafka, whose quorum a controller of weir can't join";
     return err_text(why);

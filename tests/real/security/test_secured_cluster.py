@@ -10,7 +10,7 @@ from harness.certificates import Authority
 from harness.cleanup import at_end
 from harness.cluster import Cluster
 from harness.kdc import REALM, Realm
-from harness.node import BROKER, CONTROLLER
+from harness.node import BROKER, COMBINED, CONTROLLER
 from harness.replica_files import NotWhole, compare_replicas, read_replica
 from harness.wait import LIMIT, until
 
@@ -148,6 +148,22 @@ def test_a_broker_says_why_it_has_no_secure_connection(tmp_path, authority, mist
     assert f"could not make a secure connection to the controller at {controller.controller_address}" in broker.output()
     assert reason in broker.output()
     assert "More than half" not in broker.output()
+
+
+@pytest.mark.needs("openssl")
+def test_status_names_a_broker_with_a_wrong_certificate(tmp_path, authority):
+    """Status doesn't blame the network if the broker is reached, and TLS fails."""
+    cluster = Cluster(tmp_path, (COMBINED, BROKER), [f"ssl.truststore.location={authority.file}", "security.inter.broker.protocol=SSL"])
+    for node, hosts in zip(cluster.nodes, ("IP:127.0.0.1", "DNS:elsewhere.example")):
+        controller = f",CONTROLLER://{node.controller_address}" if node.roles == COMBINED else ""
+        node.settings += [f"listeners=SSL://{node.bootstrap}{controller}", "listener.security.protocol.map=SSL:SSL,CONTROLLER:PLAINTEXT",
+                          f"ssl.keystore.location={authority.issue(f'node{node.id}', hosts=hosts)}"]
+    cluster.start()
+    config = tmp_path / "client.properties"
+    config.write_text(f"security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location={authority.file}\n")
+    said = until("status has the reason", lambda: re.search(
+        "(?s).*is for another host name.*", cluster.node(1).weir("status", "--command-config", config, code=None).stdout))
+    assert "check advertised.listeners and the network" not in said[0]
 
 
 @pytest.mark.needs("krb5kdc", "kinit")

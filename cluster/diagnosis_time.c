@@ -1,5 +1,6 @@
 /* The part of the diagnosis that depends on time: what will soon expire, what has waited too long, and what
  * has happened recently. */
+#include "base/crypto/authorities.h"
 #include "base/text/units.h"
 #include "cluster/examination.h"
 
@@ -26,6 +27,33 @@ static void certificates_check(struct examination *x, enum finding_id id, int64_
     }
     if (s.n > 0)
         add_cause(x, id, &s, least_s > 0 ? text_of_duration(x->arena, least_s) : "no time");
+}
+
+/* Tells the step of a replacement of the certificate authority. A broker with one authority is before step 1
+ * if the other brokers are in step 1, and else after step 3. */
+static void authority_check(struct examination *x)
+{
+    struct subjects alone = {0}, added = {0}, switched = {0};
+
+    each_broker(b, x->view)
+    {
+        if (b->authority_step == AUTHORITY_ADDED)
+            SUBJECT_PRINTF(x, &added, "%d", b->id);
+        else if (b->authority_step == AUTHORITY_SWITCHED)
+            SUBJECT_PRINTF(x, &switched, "%d", b->id);
+        else if (b->version.len > 0) /* the broker has reported its status */
+            SUBJECT_PRINTF(x, &alone, "%d", b->id);
+    }
+    if (added.n > 0 && alone.n > 0)
+        add_cause(x, FINDING_AUTHORITY_STEP_UNFINISHED, &alone, "1 of 3 (add)");
+    else if (added.n > 0 && switched.n > 0)
+        add_cause(x, FINDING_AUTHORITY_STEP_UNFINISHED, &added, "2 of 3 (switch)");
+    else if (added.n > 0)
+        add_cause(x, FINDING_AUTHORITY_ADDED, &added, NULL);
+    else if (alone.n > 0)
+        add_cause(x, FINDING_AUTHORITY_STEP_UNFINISHED, &switched, "3 of 3 (finish)");
+    else
+        add_cause(x, FINDING_AUTHORITY_SWITCHED, &switched, NULL);
 }
 
 /* Reports the brokers with a transaction that is open for too long, or with an overdue compaction, depending
@@ -132,6 +160,7 @@ void examine_times(struct examination *x)
 {
     certificates_check(x, FINDING_CERTIFICATE_ENDS, INT64_MIN);
     certificates_check(x, FINDING_CERTIFICATE_EXPIRES, finding_kinds[FINDING_CERTIFICATE_ENDS].limit * DAY_S);
+    authority_check(x);
     backlog_check(x, FINDING_TRANSACTION_HANGS, MINUTE_MS);
     backlog_check(x, FINDING_COMPACTION_BEHIND, HOUR_MS);
     given_up_check(x, FINDING_RECORDS_GIVEN_UP, 0);

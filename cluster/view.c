@@ -294,6 +294,7 @@ void view_add_status(struct arena *a, struct view *v, struct view_broker *b,
         b->version = status->software_version;
     if (status->expected_voters > v->expected_voters)
         v->expected_voters = status->expected_voters;
+    b->authority_step = status->authority_step;
     b->unknown_partitions = status->unknown_partitions;
     b->stray_partitions = status->stray_partitions;
     b->purges_awaiting_backup = status->purges_awaiting_backup;

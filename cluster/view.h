@@ -96,6 +96,9 @@ struct view_broker {
     /* The listener whose certificate expires first, or an empty name, and the seconds until then. */
     struct slice certificate_listener;
     int64_t certificate_left_s;
+    /* How far the broker is in a replacement of the certificate authority: an enum authority_step
+     * (base/crypto/authorities.h). */
+    int8_t authority_step;
     /* For how long the oldest transaction has been open, and the oldest compaction has been due. */
     int64_t transaction_age_ms, compaction_delay_ms;
     /* Why the broker has refused to report its status, or why TLS or the login has failed. Otherwise NULL. */

@@ -1,4 +1,5 @@
 #include "broker/monitor/node_report.h"
+#include "base/crypto/authorities.h"
 #include "base/text/text.h"
 #include "base/trace.h"
 #include "base/version.h"
@@ -193,6 +194,19 @@ static void add_given_up(struct node_report *r, struct given_up_list list, int64
                                                 .age_ms = max(now_ms - list.v[i].time_ms, 0)};
 }
 
+/* `config` may be NULL. */
+static void add_authorities(struct node_report *r, const struct config *config)
+{
+    if (!config || !config_bool(config, C_secure))
+        return;
+    const char *trusted = config_listener_value(config, "CONTROLLER", "ssl.truststore.certificates");
+    const struct authority_state state = authority_state_of(&r->arena, SLICE(trusted ?: ""));
+
+    r->out.used_authority = state.used;
+    r->out.other_authority = state.other;
+    r->out.authority_step = (int8_t)state.step;
+}
+
 void node_report_add_health(struct node_report *r, const struct node *node)
 {
     const struct health_summary health = health_reports_summary(node->health, &r->arena);
@@ -203,6 +217,7 @@ void node_report_add_health(struct node_report *r, const struct node *node)
     add_state_use(r, use);
     add_bucket(r, node, control_config(node->control), control_image(node->control));
     add_restoring_topics(r, control_image(node->control));
+    add_authorities(r, control_config(node->control));
     add_problems(r, node, loop_now(control_loop(node->control)), &health);
     add_given_up(r, events_given_up(node->events, &r->arena), io_wall_ms(node->io));
     if (!r->in->brief)
@@ -268,6 +283,7 @@ void node_report_add_facts(struct node_report *r, const struct net_loop *net, co
     add_state_use(r, n->state);
     add_bucket(r, net->node, n->image ? n->config : NULL, n->image);
     add_restoring_topics(r, n->image);
+    add_authorities(r, n->config);
     add_given_up(r, n->given_up, n->wall_ms);
     node_report_add_times(r, n);
 }

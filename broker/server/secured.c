@@ -6,27 +6,33 @@
 #include "config/providers.h"
 #include "config/rows.h"
 #include "log/dir/dir.h"
-#include <stdio.h>
 
-enum { FILE_MAX = 64 * 1024, PASSWORD_BYTES = 16 };
+enum { FILE_MAX = 64 * 1024 };
 
-#define ADMIN_IS_PLAIN "The user " SECURED_ADMIN " logs in by PLAIN"
-#define PLAIN          "org.apache.kafka.common.security.plain.PlainLoginModule"
-#define SCRAM          "org.apache.kafka.common.security.scram.ScramLoginModule"
+#define PLAIN "org.apache.kafka.common.security.plain.PlainLoginModule"
+#define SCRAM "org.apache.kafka.common.security.scram.ScramLoginModule"
 
 /* All that a node takes from the authority. Each is a text, and a file of secure.credentials.dir. */
 enum credential {
     NODE_KEY,
     NODE_CHAIN,
-    NODE_TRUST, /* the authority's certificate, without those above it */
+    NODE_TRUST, /* the authorities' certificates, without those above them */
     CLIENT_TRUST,
     NODE_PASSWORD,
     ADMIN_PASSWORD,
+    /* The passwords that follow from the second authority. They are empty if there is none. */
+    OTHER_NODE_PASSWORD,
+    OTHER_ADMIN_PASSWORD,
     CREDENTIALS
 };
-static const char *const credential_files[CREDENTIALS] = {
-    [NODE_KEY] = "node.key",          [NODE_CHAIN] = "node.crt",         [NODE_TRUST] = "authority.crt",
-    [CLIENT_TRUST] = SECURED_CA_FILE, [NODE_PASSWORD] = "node.password", [ADMIN_PASSWORD] = "admin.password"};
+static const char *const credential_files[CREDENTIALS] = {[NODE_KEY] = "node.key",
+                                                          [NODE_CHAIN] = "node.crt",
+                                                          [NODE_TRUST] = "authority.crt",
+                                                          [CLIENT_TRUST] = SECURED_CA_FILE,
+                                                          [NODE_PASSWORD] = "node.password",
+                                                          [ADMIN_PASSWORD] = "admin.password",
+                                                          [OTHER_NODE_PASSWORD] = "other-node.password",
+                                                          [OTHER_ADMIN_PASSWORD] = "other-admin.password"};
 struct credentials {
     const char *text[CREDENTIALS];
     bool scram; /* as in struct secured */
@@ -57,19 +63,19 @@ static bool write_file(const struct secured_node *node, const char *name, struct
 }
 
 /* Creates the text of authority.pem. A new cluster gets the admin user in its metadata. A cluster that
- * already has data can't get a user before it runs, so its nodes' settings define the user, for SASL PLAIN.
- * This file records that choice, because all nodes have it. */
+ * already has data can't get a user before it runs, so its nodes' settings define the user, for SASL PLAIN. */
 static void authority_make(const struct secured_node *node, struct bytes *to)
 {
-    struct log_meta meta;
+    const bool has_data = log_meta_read(node->io, node->dir, &(struct log_meta){0}) != E_NOENT;
+    struct authorities all = {0};
+    struct arena keys;
 
-    bytes_printf(
-        to,
-        "The certificate authority of a cluster of weir. All its nodes have this file. Whoever has it may do "
-        "everything.\n");
-    if (log_meta_read(node->io, node->dir, &meta) != E_NOENT)
-        bytes_printf(to, ADMIN_IS_PLAIN ", because there was data before this file.\n");
-    authority_create("weir authority", io_wall_ms(node->io) / 1000, to);
+    arena_init(&keys, io_heap(node->io), SIZE_MAX);
+    authorities_add_new(&keys, &all, has_data, io_wall_ms(node->io) / 1000);
+    const struct slice text = authorities_text(&keys, &all);
+
+    bytes_add(to, text.p, text.len);
+    arena_drop(&keys);
 }
 
 /* Reads authority.pem. If the file is missing, the cluster's first machine creates it, and the other machines
@@ -158,19 +164,6 @@ static const char *read_supplied_password(const struct secured_node *node)
 
 /* ---- what follows from the authority ---- */
 
-/* Derives a user's password from the authority, so all nodes of the cluster have the same one. */
-static const char *derive_password(struct arena *a, struct slice authority, const char *user)
-{
-    uint8_t secret[DIGEST_MAX];
-    char *text = arena_alloc(a, 2 * PASSWORD_BYTES + 1);
-
-    if (!authority_derive_secret(authority, user, secret))
-        return NULL;
-    for (int i = 0; i < PASSWORD_BYTES; i++)
-        (void)snprintf(text + 2 * i, 3, "%02x", secret[i]);
-    return text;
-}
-
 /* Appends multi-line text as one value of a properties file. */
 static void append_multiline_value(struct bytes *to, struct slice text)
 {
@@ -188,7 +181,7 @@ static void append_multiline_value(struct bytes *to, struct slice text)
 struct admin_login {
     const char *password;
     bool scram;               /* false: PLAIN */
-    struct slice certificate; /* of the authority */
+    struct slice certificate; /* of the authority, or of both authorities */
 };
 
 static const char *mechanism_name(const struct admin_login *login)
@@ -292,65 +285,91 @@ static const char *bytes_to_string(struct arena *a, const struct bytes *b)
     return arena_str(a, bytes_slice(b));
 }
 
-/* Issues this node's key and certificate, and derives whom nodes and clients trust. Nodes send their password
- * to whomever they trust. So they trust only their own authority, and no authority above it. */
-static bool issue_certificates(const struct secured_node *node, struct slice authority,
+static bool parse_authorities(const struct secured_node *node, struct arena *keys, struct slice text,
+                              struct authorities *out)
+{
+    if (authorities_parse(keys, text, out))
+        return true;
+    if (node->authority_files.p)
+        node->error->text = "secure.authority.files must have a private key without a password, and its "
+                            "certificate, which must be that of an authority (CA:TRUE), both as PEM. While "
+                            "the authority is being replaced, the files have two such pairs";
+    else
+        node->error->text = arena_printf(
+            node->arena, "%s/" SECURED_AUTHORITY_FILE " can't issue a certificate: the file is damaged",
+            node->dir);
+    return false;
+}
+
+/* Issues this node's key and certificate, and derives whom nodes and clients trust. */
+static bool issue_certificates(const struct secured_node *node, const struct authorities *all,
                                struct credentials *out)
 {
     struct arena *a = node->arena;
-    struct bytes pem[CLIENT_TRUST + 1];
-
-    for (int i = 0; i <= CLIENT_TRUST; i++)
-        bytes_init(&pem[i], io_heap(node->io));
-    const bool is_valid = authority_certificate(authority, &pem[NODE_TRUST]);
+    struct heap *heap = io_heap(node->io);
+    struct bytes key = {.heap = heap}, chain = {.heap = heap}, client_trust = {.heap = heap};
     const bool ok =
-        is_valid && authority_issue(authority, SECURED_NODE, node->hosts, io_wall_ms(node->io) / 1000,
-                                    &pem[NODE_KEY], &pem[NODE_CHAIN]);
+        authority_issue(all->v[0].pem, SECURED_NODE, node->hosts, io_wall_ms(node->io) / 1000, &key, &chain);
+
     if (ok) {
-        authority_chain(authority, &pem[CLIENT_TRUST]);
-    } else if (is_valid) {
+        each (authority, *all)
+            authority_chain(authority->pem, &client_trust);
+        out->text[NODE_KEY] = bytes_to_string(a, &key);
+        out->text[NODE_CHAIN] = bytes_to_string(a, &chain);
+        out->text[NODE_TRUST] = authorities_certificates(a, all);
+        out->text[CLIENT_TRUST] = bytes_to_string(a, &client_trust);
+    } else {
         node->error->text =
             arena_printf(a, "the authority can't issue a certificate for %s: a name is invalid", node->hosts);
-    } else if (node->authority_files.p) {
-        node->error->text = "secure.authority.files must have a private key without a password, and its "
-                            "certificate, which must be that of an authority (CA:TRUE), both as PEM";
-    } else {
-        node->error->text = arena_printf(
-            a, "%s/" SECURED_AUTHORITY_FILE " can't issue a certificate: the file is damaged", node->dir);
     }
-    for (int i = 0; i <= CLIENT_TRUST; i++) {
-        out->text[i] = ok ? bytes_to_string(a, &pem[i]) : NULL;
-        bytes_drop(&pem[i]);
-    }
+    bytes_drop(&key);
+    bytes_drop(&chain);
+    bytes_drop(&client_trust);
     return ok;
 }
 
-static bool issue_passwords(const struct secured_node *node, struct slice authority, struct credentials *out)
+static bool is_admin_in_metadata(const struct secured_node *node, const struct authority *authority)
 {
-    out->text[NODE_PASSWORD] = derive_password(node->arena, authority, SECURED_NODE);
-    if (node->password_file)
+    return !has_supplied_files(node) && !authority->admin_is_plain;
+}
+
+static bool issue_passwords(const struct secured_node *node, const struct authorities *all,
+                            struct credentials *out)
+{
+    const struct authority *used = &all->v[0], *other = all->n > 1 ? &all->v[1] : NULL;
+    struct arena *a = node->arena;
+
+    out->scram = is_admin_in_metadata(node, used);
+    out->text[NODE_PASSWORD] = authority_password(a, used, SECURED_NODE);
+    out->text[OTHER_NODE_PASSWORD] = other ? authority_password(a, other, SECURED_NODE) : "";
+    out->text[OTHER_ADMIN_PASSWORD] = "";
+    if (node->password_file) {
         out->text[ADMIN_PASSWORD] = read_supplied_password(node);
-    else
-        out->text[ADMIN_PASSWORD] = derive_password(node->arena, authority, SECURED_ADMIN);
-    out->scram = !has_supplied_files(node) &&
-                 !memmem(authority.p, authority.len, ADMIN_IS_PLAIN, strlen(ADMIN_IS_PLAIN));
-    return out->text[ADMIN_PASSWORD] != NULL;
+        return out->text[ADMIN_PASSWORD] != NULL;
+    }
+    out->text[ADMIN_PASSWORD] = authority_password(a, used, SECURED_ADMIN);
+    /* The operator may have changed or deleted a password in the metadata, so PLAIN must not revive it. */
+    if (other && !is_admin_in_metadata(node, other))
+        out->text[OTHER_ADMIN_PASSWORD] = authority_password(a, other, SECURED_ADMIN);
+    return true;
 }
 
 static bool credentials_issue(const struct secured_node *node, struct credentials *out)
 {
-    struct bytes authority;
-
-    bytes_init(&authority, io_heap(node->io));
+    struct bytes text = {.heap = io_heap(node->io)};
+    struct authorities all;
+    struct arena keys; /* node->arena would keep the authorities' keys while the node runs */
     bool ok;
 
+    arena_init(&keys, text.heap, SIZE_MAX);
     if (node->authority_files.p)
-        ok = read_supplied_authority(node, &authority);
+        ok = read_supplied_authority(node, &text);
     else
-        ok = authority_read(node, &authority);
-    ok = ok && issue_certificates(node, bytes_slice(&authority), out) &&
-         issue_passwords(node, bytes_slice(&authority), out);
-    bytes_drop(&authority);
+        ok = authority_read(node, &text);
+    ok = ok && parse_authorities(node, &keys, bytes_slice(&text), &all) &&
+         issue_certificates(node, &all, out) && issue_passwords(node, &all, out);
+    arena_drop(&keys);
+    bytes_drop(&text);
     return ok;
 }
 
@@ -378,11 +397,11 @@ static bool credentials_read(const struct secured_node *node, struct credentials
 
         bytes_init(&text, io_heap(node->io));
         const enum err err = whole_file_read(node->io, path, FILE_MAX, &text);
-        out->text[i] = text.len ? bytes_to_string(node->arena, &text) : NULL;
+        out->text[i] = text.len ? bytes_to_string(node->arena, &text) : "";
         bytes_drop(&text);
         if (err && err != E_NOENT)
             return fail_with_file_error(node, dir, credential_files[i], err);
-        if (!out->text[i]) {
+        if (!*out->text[i] && i < OTHER_NODE_PASSWORD) {
             node->error->text =
                 arena_printf(node->arena,
                              "secure.credentials.dir: %s is missing or empty. Run `weir server "
@@ -401,23 +420,31 @@ static void add_setting(struct arena *a, struct secured *out, const char *name, 
     out->v[out->n++] = arena_printf(a, "%s=%s", name, value);
 }
 
+/* Returns an option of the login module for PLAIN, or "" if the password is empty. */
+static const char *password_option(struct arena *a, const char *name, const char *password)
+{
+    return *password ? arena_printf(a, " %s=\"%s\"", name, password) : "";
+}
+
+static const char *login_module_text(struct arena *a, const struct credentials *c)
+{
+    return arena_printf(a, PLAIN " required username=\"" SECURED_NODE "\" password=\"%s\"%s%s%s%s;",
+                        c->text[NODE_PASSWORD],
+                        password_option(a, "user_" SECURED_NODE, c->text[NODE_PASSWORD]),
+                        password_option(a, "user_" SECURED_ADMIN, c->scram ? "" : c->text[ADMIN_PASSWORD]),
+                        password_option(a, "other_password_" SECURED_NODE, c->text[OTHER_NODE_PASSWORD]),
+                        password_option(a, "other_password_" SECURED_ADMIN, c->text[OTHER_ADMIN_PASSWORD]));
+}
+
 static void add_settings(struct arena *a, const struct credentials *c, struct secured *out)
 {
-    const char *node_password = c->text[NODE_PASSWORD];
-    const char *admin =
-        c->scram ? "" : arena_printf(a, " user_" SECURED_ADMIN "=\"%s\"", c->text[ADMIN_PASSWORD]);
-
     add_setting(a, out, "ssl.keystore.key", c->text[NODE_KEY]);
     add_setting(a, out, "ssl.keystore.certificate.chain", c->text[NODE_CHAIN]);
     add_setting(a, out, "ssl.truststore.certificates", c->text[NODE_TRUST]);
     add_setting(a, out, "sasl.enabled.mechanisms", "SCRAM-SHA-512,SCRAM-SHA-256,PLAIN");
     add_setting(a, out, "sasl.mechanism.inter.broker.protocol", "PLAIN");
     add_setting(a, out, "sasl.mechanism.controller.protocol", "PLAIN");
-    add_setting(a, out, "sasl.jaas.config",
-                arena_printf(a,
-                             PLAIN " required username=\"" SECURED_NODE
-                                   "\" password=\"%s\" user_" SECURED_NODE "=\"%s\"%s;",
-                             node_password, node_password, admin));
+    add_setting(a, out, "sasl.jaas.config", login_module_text(a, c));
     add_setting(a, out, "authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer");
     add_setting(a, out, "super.users", "User:" SECURED_ADMIN ";User:" SECURED_NODE);
 }

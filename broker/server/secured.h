@@ -11,7 +11,8 @@
  * The last three files are written again if they are missing, or if the authority has been replaced. At each
  * start, the node derives the rest from the authority: a certificate for the names that the machine has then,
  * and the password with which nodes log in to each other. So a machine may change its address, and there is
- * nothing to renew.
+ * nothing to renew. While the authority is being replaced, authority.pem and ca.pem have two authorities
+ * (base/crypto/authorities.h).
  *
  * The operator may supply the authority and admin's password in files, which the node only reads. With such a
  * password, admin is no user in the metadata. Instead, admin is a user in each node's settings, and logs in
@@ -19,22 +20,20 @@
  * always have the current password.
  *
  * A node's credentials are all that the node takes from the authority: its key and certificate, the
- * authority's certificates, and the two passwords. Another process, such as an init container, may issue the
+ * authority's certificates, and the passwords. Another process, such as an init container, may issue the
  * credentials into a directory before the start. The node then reads only that directory, and never has the
  * authority's key.
  *
  * Loop:   the main thread, before any loop runs.
  * Memory: from the arena. */
 #pragma once
+#include "base/crypto/authorities.h"
 #include "base/io.h"
 
 #define SECURED_AUTHORITY_FILE  "authority.pem"
 #define SECURED_CLIENT_FILE     "client.properties"
 #define SECURED_LIBRDKAFKA_FILE "librdkafka.properties"
 #define SECURED_CA_FILE         "ca.pem"
-
-#define SECURED_ADMIN "admin"
-#define SECURED_NODE  "weir-node" /* the user that nodes use to log in to each other */
 
 /* Why the default settings of a node (node_presets.h) couldn't be computed. */
 struct presets_error {

@@ -236,31 +236,43 @@ bool sasl_is_enabled(const struct sasl_rules *r, enum sasl_mechanism m)
     return r->enabled[m];
 }
 
-/* Returns the user's password for PLAIN, or NULL if there is no such user. If a user occurs twice, the last
- * password counts. */
-static const char *find_plain_password(const struct sasl_rules *r, struct slice user)
+/* Returns a user's password for PLAIN from the option <prefix><user>, or NULL if there is no such option. If
+ * the option occurs twice, the last password counts. */
+static const char *find_plain_password(const struct sasl_rules *r, const char *prefix, struct slice user)
 {
     const char *password = NULL;
 
     if (user.len == 0)
         return NULL;
     each (option, r->plain)
-        if (strncmp(option->name, "user_", strlen("user_")) == 0 &&
-            slice_is(user, option->name + strlen("user_")))
+        if (strncmp(option->name, prefix, strlen(prefix)) == 0 &&
+            slice_is(user, option->name + strlen(prefix)))
             password = option->value;
     return password;
 }
 
+/* The option user_NAME is Kafka's. With other_password_NAME, a user has two passwords while one replaces the
+ * other. */
+static const char *const password_prefixes[] = {"user_", "other_password_"};
+enum { PASSWORD_PREFIXES = sizeof(password_prefixes) / sizeof(password_prefixes[0]) };
+
 bool sasl_is_plain_password(const struct sasl_rules *r, struct slice user, struct slice password)
 {
-    const char *right = find_plain_password(r, user);
+    for (int i = 0; i < PASSWORD_PREFIXES && password.len > 0; i++) {
+        const char *right = find_plain_password(r, password_prefixes[i], user);
 
-    return right && password.len && secret_eq(password, SLICE(right));
+        if (right && secret_eq(password, SLICE(right)))
+            return true;
+    }
+    return false;
 }
 
 bool sasl_has_plain_user(const struct sasl_rules *r, struct slice user)
 {
-    return find_plain_password(r, user) != NULL;
+    for (int i = 0; i < PASSWORD_PREFIXES; i++)
+        if (find_plain_password(r, password_prefixes[i], user))
+            return true;
+    return false;
 }
 
 const struct jwt_rules *sasl_token_rules(const struct sasl_rules *r)

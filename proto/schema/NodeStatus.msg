@@ -145,3 +145,7 @@ response
         BytesPerSecond      int64       0+
         SecondsLeft         int64       0+
         IsRefused           bool        0+
+    # As struct authority_state in base/crypto/authorities.h. Both names are empty without secure=true.
+    UsedAuthority           string      0+  tag=42
+    OtherAuthority          string      0+  tag=43
+    AuthorityStep           int8        0+  tag=44

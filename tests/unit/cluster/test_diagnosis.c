@@ -1,3 +1,4 @@
+#include "base/crypto/authorities.h"
 #include "broker/monitor/status.h"
 #include "cluster/diagnosis.h"
 #include "metadata/broker_health.h"
@@ -345,6 +346,32 @@ static void certificate_has_ended(struct world *w)
 {
     REPORT(w, 1, .certificate_listener = SLICE("A"), .certificate_seconds_left = -5);
 }
+/* Broker 1 reports `first`, and the other brokers report `others`. */
+static void report_authority_steps(struct world *w, enum authority_step first, enum authority_step others)
+{
+    for (int i = 0; i < w->view.n_brokers; i++)
+        REPORT(w, i, .software_version = SLICE("1"), .authority_step = (int8_t)(i == 0 ? first : others));
+}
+static void authority_is_being_added(struct world *w)
+{
+    report_authority_steps(w, AUTHORITY_ALONE, AUTHORITY_ADDED);
+}
+static void authority_was_added(struct world *w)
+{
+    report_authority_steps(w, AUTHORITY_ADDED, AUTHORITY_ADDED);
+}
+static void authority_is_being_switched(struct world *w)
+{
+    report_authority_steps(w, AUTHORITY_ADDED, AUTHORITY_SWITCHED);
+}
+static void authority_was_switched(struct world *w)
+{
+    report_authority_steps(w, AUTHORITY_SWITCHED, AUTHORITY_SWITCHED);
+}
+static void authority_is_being_ended(struct world *w)
+{
+    report_authority_steps(w, AUTHORITY_SWITCHED, AUTHORITY_ALONE);
+}
 static void transaction_hangs(struct world *w)
 {
     REPORT(w, 1, .transaction_age_ms = 16 * 60000);
@@ -390,6 +417,11 @@ static const struct {
     {certificate_ends, VERDICT_CRITICAL, "a certificate of node 2 (listener A) has 52 s left",
      "renew it now"},
     {certificate_has_ended, VERDICT_CRITICAL, "has no time left", "renew it now"},
+    {authority_is_being_added, VERDICT_OK, "in step 1 of 3 (add), which node 1 still lacks", "again"},
+    {authority_was_added, VERDICT_OK, "after step 1 of 3", "give every client"},
+    {authority_is_being_switched, VERDICT_OK, "in step 2 of 3 (switch), which node 1 still lacks", "again"},
+    {authority_was_switched, VERDICT_OK, "after step 2 of 3", "step 3"},
+    {authority_is_being_ended, VERDICT_OK, "in step 3 of 3 (finish), which node 1 still lacks", "again"},
     {transaction_hangs, VERDICT_WARNING, "a transaction has been open for 16 min on broker 2",
      "find-hanging"},
     {compaction_is_behind, VERDICT_WARNING, "a compaction on broker 2 has been due for 7 h",

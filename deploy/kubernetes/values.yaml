@@ -29,6 +29,10 @@ security:
   enabled: true # choose it when you install
   authoritySecret: "" # has tls.crt and tls.key of a certificate authority that serves only this cluster
   intermediate: false # true: that Secret also has ca.crt, the root that has signed the authority
+  # Replace the authority in three upgrades: name the new Secret, use it, and move it to authoritySecret. See docs/kubernetes.md.
+  newAuthoritySecret: ""
+  newIntermediate: false # as `intermediate`, for the new Secret
+  useNewAuthority: false
   adminSecret: "" # has the `password` of the user admin
   hostNames: [] # further names and addresses for the brokers' certificates
 

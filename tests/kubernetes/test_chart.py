@@ -10,6 +10,8 @@ import yaml
 
 from deploy.debian import VERSION
 from harness import BIN, ROOT, network
+from harness.certificates import Authority
+from harness.node import Node
 from harness.process import run
 from kubernetes.chart import CHART, OFF, ON, SERVICES, helm, old_chart
 
@@ -137,6 +139,7 @@ def test_commands_have_the_flags_that_the_pods_give_them():
     ({"settings": {"secure.host.names": "a"}}, "Remove secure.host.names"),
     ({"external": {**ON, "type": "LoadBalancer"}}, "set external.host"),
     ({"security": {"authoritySecret": "mine"}, "sql": ON}, "set sql.tlsSecret"),
+    ({"security": {"useNewAuthority": True}}, "needs security.newAuthoritySecret"),
     ({"users": [{"name": "weir-sql", "passwordSecret": "a"}]}, "/users/0/name"),
     ({"voterZones": "required", "topologySpreadConstraints": [{"topologyKey": ZONE, "whenUnsatisfiable": "DoNotSchedule"}]}, "one DoNotSchedule"),
     ({"security": OFF, **DECLARED}, "users need security")])
@@ -156,6 +159,31 @@ def test_more_brokers_topics_users_and_sql_servers_restart_no_broker():
 
 def test_new_setting_restarts_the_brokers():
     assert pods(render())["StatefulSet/weir"] != pods(render(settings={"num.partitions": 2}))["StatefulSet/weir"]
+
+
+@pytest.mark.parametrize("uses_new", [False, True])
+def test_brokers_and_their_clients_trust_both_authorities_while_one_replaces_the_other(tmp_path, uses_new):
+    new = Authority(tmp_path / "new")
+    objects = render(replicas=1, security={"newAuthoritySecret": "new", "useNewAuthority": uses_new}, **SERVICES)
+    objects["Secret/new"] = {"kind": "Secret", "data": {key: base64.b64encode((new.dir / name).read_bytes()).decode()
+                                                        for key, name in (("tls.crt", "ca.pem"), ("tls.key", "ca.key"))}}
+    assert readers(objects, "new", "tls.key") == {("StatefulSet/weir", "credentials")}
+
+    def mount(name, directory):
+        """Writes the files of the pod's first container. Returns its arguments."""
+        pod = pods(objects)[name]
+        for path, text in files(objects, pod, containers(pod)[0]).items():
+            path = Path(path.replace("/etc/", f"{directory}/"))
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_text(text.replace("/etc/", f"{directory}/"))
+        return [word.replace("/etc/", f"{directory}/") for word in containers(pod)[0]["args"]]
+
+    [*_, authority_files] = mount("StatefulSet/weir", tmp_path / "broker")
+    node = Node(tmp_path / "node", [authority_files, f"secure.admin.password.file={tmp_path}/broker/weir/password"], ["--secure"]).start()
+    assert (node.data / "ca.pem").read_text().startswith(Path(new.file).read_text()) == uses_new
+    assert (node.data / "ca.pem").read_text().count("BEGIN") == 2
+    mount("Job/weir-guard", tmp_path / "job")
+    node.weir("cluster cluster-id", "--command-config", tmp_path / "job/weir/client.properties")
 
 
 def test_only_an_init_container_has_the_key_of_the_authority():

@@ -279,6 +279,28 @@ def test_existing_secrets_serve_and_admin_can_get_another_password(space):
     space.helm("test", "weir")
 
 
+def test_three_upgrades_replace_the_authority(space):
+    """Each upgrade restarts one broker at a time, so it ends only if the old and the new pods trust each other."""
+    def status():
+        return " ".join(space.weir("status", code=None).split())
+
+    new = Authority(space.dir)
+    new.issue("sql", hosts=f"DNS:weir-sql.{DOMAIN}")
+    space.create_secret("new", {"tls.crt": (new.dir / "ca.pem").read_text(), "tls.key": (new.dir / "ca.key").read_text()})
+    space.create_secret("sql", {f"tls.{ending}": (new.dir / f"sql.{ending}").read_text() for ending in ("crt", "key")})
+    space.deploy(sql=ON, topics=[{"topic": "orders"}])
+    space.weir("produce orders", input="first\n")
+    space.deploy(security={"newAuthoritySecret": "new"})
+    assert "the certificate authority is after step" in status()
+    space.deploy(security={"useNewAuthority": True}, sql={"tlsSecret": "sql"})
+    assert space.weir("consume orders --from-beginning --max-messages 1") == "first\n"
+    space.deploy(security={"authoritySecret": "new", "newAuthoritySecret": "", "useNewAuthority": False})
+    assert "authority" not in status()
+    assert space.kubectl("exec", "weir-2", "--", "cat", "/var/lib/kafka/data/ca.pem") == (new.dir / "ca.pem").read_text()
+    assert space.http(f"https://weir-sql.{DOMAIN}:8088/healthcheck")[0] == 200
+    space.helm("test", "weir")
+
+
 def test_open_release_and_a_secure_one_with_a_long_name_share_a_namespace(space):
     long_name = "x" * 53
     space.deploy(long_name, how="--wait=hookOnly", replicas=1, topics=[{"topic": "secret"}])

@@ -11,6 +11,7 @@
 {{- define "weir.authoritySecret" }}{{ .Values.security.authoritySecret | default (print (include "weir.name" .) "-authority") }}{{ end }}
 {{- define "weir.adminSecret" }}{{ .Values.security.adminSecret | default (print (include "weir.name" .) "-admin") }}{{ end }}
 {{- define "weir.rootKey" }}{{ .Values.security.intermediate | ternary "ca.crt" "tls.crt" }}{{ end }}
+{{- define "weir.newRootKey" }}{{ .Values.security.newIntermediate | default false | ternary "ca.crt" "tls.crt" }}{{ end }}
 {{- define "weir.scheme" }}{{ .Values.security.enabled | ternary "HTTPS" "HTTP" }}{{ end }}
 
 {{/* Empty if nothing needs the user weir-monitoring. */}}
@@ -102,6 +103,12 @@ volumes:
         - configMap: {name: {{ include "weir.name" $ }}-clients}
         {{- if $.Values.security.enabled }}
         - secret: {name: {{ include "weir.authoritySecret" $ | quote }}, items: [{key: {{ include "weir.rootKey" $ }}, path: ca.crt}]}
+        {{- /* This file always exists, because a hook of the upgrade that ends a replacement still gets the previous ConfigMap. */}}
+        {{- with $.Values.security.newAuthoritySecret }}
+        - secret: {name: {{ quote . }}, items: [{key: {{ include "weir.newRootKey" $ }}, path: new-ca.crt}]}
+        {{- else }}
+        - secret: {name: {{ include "weir.authoritySecret" $ | quote }}, items: [{key: {{ include "weir.rootKey" $ }}, path: new-ca.crt}]}
+        {{- end }}
         - secret: {name: {{ last . | quote }}, items: [{key: password, path: password}]}
         {{- end }}
 {{- end }}

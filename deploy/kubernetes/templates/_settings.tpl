@@ -15,7 +15,7 @@ broker.rack=${env:RACK}
 
 {{- if .Values.security.enabled }}
 secure=true
-secure.authority.files=/etc/weir/tls.crt,/etc/weir/tls.key{{ if .Values.security.intermediate }},/etc/weir/ca.crt{{ end }}
+secure.authority.files={{ include "weir.authorityFiles" . }}
 secure.admin.password.file=/etc/weir/password
 secure.credentials.dir=/etc/weir-credentials
 secure.host.names={{ $hostNames }}
@@ -51,6 +51,21 @@ bucket.{{ $key }}={{ $value }}
 {{- fail (print "Remove " $key " from the settings: the chart decides it") }}
 {{- else if not (kindIs "invalid" $value) }}
 {{ $key }}={{ include "weir.text" $value | replace "\\" "\\\\" | replace "\n" "\\n" }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "weir.authorityFiles" }}/etc/weir/tls.crt,/etc/weir/tls.key{{ if .Values.security.intermediate }},/etc/weir/ca.crt{{ end }}{{ end }}
+
+{{/* The init container's further arguments while the authority is being replaced. A node uses the authority that comes first.
+     The list isn't in the ConfigMap, because a pod of the previous revision lacks the new authority's files. */}}
+{{- define "weir.authorityArguments" }}
+{{- $old := include "weir.authorityFiles" . }}
+{{- with .Values.security }}
+{{- if .newAuthoritySecret }}
+{{- $new := print "/etc/weir/new/tls.crt,/etc/weir/new/tls.key" (.newIntermediate | default false | ternary ",/etc/weir/new/ca.crt" "") -}}
+, --set, "secure.authority.files={{ .useNewAuthority | default false | ternary (list $new $old) (list $old $new) | join "," }}"
+{{- else if .useNewAuthority }}{{ fail "security.useNewAuthority needs security.newAuthoritySecret" }}
 {{- end }}
 {{- end }}
 {{- end }}

@@ -37,7 +37,7 @@ spec:
         - name: credentials
           {{- include "weir.container" . | nindent 10 }}
           command: [weir]
-          args: [server, --config, /etc/weir/server.properties, --issue-credentials]
+          args: [server, --config, /etc/weir/server.properties, --issue-credentials{{ include "weir.authorityArguments" . }}]
           resources: {{ toJson .Values.resources }}
           {{- include "weir.brokerSettings" . | nindent 10 }}
             - {name: issuer, mountPath: /etc/weir}
@@ -94,6 +94,11 @@ spec:
             sources:
               - configMap: {name: {{ $name }}}
               - secret: {name: {{ include "weir.authoritySecret" . | quote }}}
+              {{- with .Values.security.newAuthoritySecret }}
+              - secret:
+                  name: {{ quote . }}
+                  items: [{key: tls.crt, path: new/tls.crt}, {key: tls.key, path: new/tls.key}{{ if $.Values.security.newIntermediate }}, {key: ca.crt, path: new/ca.crt}{{ end }}]
+              {{- end }}
               - secret: {name: {{ include "weir.adminSecret" . | quote }}, items: [{key: password, path: password}]}
         - {name: credentials, emptyDir: {medium: Memory, sizeLimit: 1Mi}}
         {{- end }}

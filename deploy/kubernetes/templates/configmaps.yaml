@@ -23,7 +23,11 @@ data:
     config.providers.dir.class=org.apache.kafka.common.config.provider.DirectoryConfigProvider
     security.protocol=SASL_SSL
     ssl.truststore.type=PEM
+    {{- if $.Values.security.newAuthoritySecret }}
+    ssl.truststore.certificates=${dir:/etc/weir:ca.crt}\n${dir:/etc/weir:new-ca.crt}
+    {{- else }}
     ssl.truststore.location=/etc/weir/ca.crt
+    {{- end }}
     sasl.mechanism={{ $isAdmin | ternary "PLAIN" "SCRAM-SHA-512" }}
     sasl.jaas.config=org.apache.kafka.common.security.{{ $isAdmin | ternary "plain.Plain" "scram.Scram" }}LoginModule required username="{{ $user }}" password="${dir:/etc/weir:password}";
     {{- else }}

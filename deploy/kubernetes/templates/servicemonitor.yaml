@@ -24,7 +24,11 @@ spec:
       scheme: https
       tlsConfig:
         serverName: {{ include "weir.name" $ }}
+        {{- if $.Values.security.useNewAuthority }}
+        ca: {secret: {name: {{ quote $.Values.security.newAuthoritySecret }}, key: {{ include "weir.newRootKey" $ }}}}
+        {{- else }}
         ca: {secret: {name: {{ include "weir.authoritySecret" $ | quote }}, key: {{ include "weir.rootKey" $ }}}}
+        {{- end }}
       basicAuth:
         username: {name: {{ quote . }}, key: username}
         password: {name: {{ quote . }}, key: password}

@@ -1,5 +1,6 @@
-#include "base/crypto/authorities.h"
+/* Implements authorities.h. */
 #include "base/check.h"
+#include "base/crypto/authorities.h"
 #include "base/crypto/crypto.h"
 #include "base/text/text.h"
 #include <openssl/err.h>
@@ -126,18 +127,21 @@ struct certificate_facts {
 static void read_certificates(struct arena *a, struct slice text, struct certificate_facts out[2])
 {
     BIO *in = BIO_new_mem_buf(text.p, (int)text.len);
+    ASN1_TIME *epoch = ASN1_TIME_set(NULL, 0);
 
     out[0] = out[1] = (struct certificate_facts){.id = SLICE("")};
-    for (int i = 0; in && i < 2; i++) {
+    for (int i = 0; in && epoch && i < 2; i++) {
         X509 *x = PEM_read_bio_X509(in, NULL, NULL, (void *)""); /* the empty password avoids a prompt */
         uint8_t digest[EVP_MAX_MD_SIZE];
-        struct tm from;
+        int days, seconds;
 
         if (x && X509_pubkey_digest(x, EVP_sha256(), digest, &(unsigned){0}) &&
-            ASN1_TIME_to_tm(X509_get0_notBefore(x), &from))
-            out[i] = (struct certificate_facts){SLICE(hex_text(a, digest, ID_BYTES)), timegm(&from)};
+            ASN1_TIME_diff(&days, &seconds, epoch, X509_get0_notBefore(x)))
+            out[i] = (struct certificate_facts){SLICE(hex_text(a, digest, ID_BYTES)),
+                                                (int64_t)days * DAY_S + seconds};
         X509_free(x);
     }
+    ASN1_TIME_free(epoch);
     BIO_free(in);
     ERR_clear_error();
 }

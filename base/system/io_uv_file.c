@@ -162,8 +162,6 @@ enum err file_size(const struct file *f, int64_t *size)
     struct stat st;
     enum err err = err_of_syscall(fstat(f->fd, &st));
 
-    if (!err && S_ISFIFO(st.st_mode)) /* A loop has opened a pipe, which must not pass for an empty file. */
-        err = E_UNSUITABLE;
     *size = err ? 0 : st.st_size;
     return err;
 }

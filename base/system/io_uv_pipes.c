@@ -60,11 +60,9 @@ static bool find_copy(const char **path)
     return false;
 }
 
-static bool is_pipe(const char *path)
+static bool is_pipe(const struct stat *st)
 {
-    struct stat st;
-
-    return stat(path, &st) == 0 && (S_ISFIFO(st.st_mode) || S_ISSOCK(st.st_mode) || S_ISCHR(st.st_mode));
+    return S_ISFIFO(st->st_mode) || S_ISSOCK(st->st_mode) || S_ISCHR(st->st_mode);
 }
 
 static enum err copy_to_end(int from, int to)
@@ -105,9 +103,12 @@ static enum err make_copy(const char *path)
 enum err pipe_replace_by_copy(const char **path)
 {
     sigset_t stop, before;
+    struct stat st;
 
-    if (find_copy(path) || loop_current() || !is_pipe(*path))
+    if (find_copy(path) || stat(*path, &st) != 0 || !is_pipe(&st))
         return E_OK;
+    if (loop_current()) /* Even opening a FIFO waits for a writer. A device such as /dev/null counts as empty. */
+        return S_ISFIFO(st.st_mode) ? E_UNSUITABLE : E_OK;
     /* io_uv_new() has blocked these signals, but Ctrl-C must end the wait for a writer. */
     sigemptyset(&stop);
     sigaddset(&stop, SIGINT);

@@ -11,7 +11,8 @@
 #pragma once
 #include "base/err.h"
 
-/* If *path names a pipe, replaces *path by the path of the pipe's copy. */
+/* If *path names a pipe, replaces *path by the path of the pipe's copy. On an event loop, a FIFO that has no
+ * copy gives E_UNSUITABLE. */
 enum err pipe_replace_by_copy(const char **path);
 /* Gives the copies to all programs that this process starts from now on. Call it only if those programs are
  * weir itself, and get the same paths: in a shell, /dev/fd/63 would soon name another pipe. */

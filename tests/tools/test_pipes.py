@@ -122,9 +122,11 @@ def test_ctrl_c_ends_the_wait_for_a_pipe(tmp_path):
 def test_a_client_cannot_make_a_node_read_a_pipe(secure, tmp_path):
     """A thread of the node would wait for the pipe's end, or take bytes that are meant for another reader."""
     os.mkfifo(tmp_path / "store")
+    change = f"listener.name.sasl_ssl.ssl.truststore.certificates=,listener.name.sasl_ssl.ssl.truststore.location={tmp_path}/store"
+    line = f"weir configs -c client.properties --alter --broker 1 --add-config {change}"
+    assert "unsuitable" in shell(secure, line, code=1).stderr  # without a writer, even opening the pipe would wait
     pipe = os.open(tmp_path / "store", os.O_RDWR | os.O_NONBLOCK)
     os.write(pipe, b"kept")
-    change = f"listener.name.sasl_ssl.ssl.truststore.certificates=,listener.name.sasl_ssl.ssl.truststore.location={tmp_path}/store"
-    assert "unsuitable" in shell(secure, f"weir configs -c client.properties --alter --broker 1 --add-config {change}", code=1).stderr
+    assert "unsuitable" in shell(secure, line, code=1).stderr
     assert os.read(pipe, 100) == b"kept"
     os.close(pipe)

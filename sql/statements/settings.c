@@ -139,9 +139,11 @@ static const char *skip_prefix(const char *name, const char *prefix)
 /* Returns the name without the prefixes that hand a property on to Kafka Streams and to its clients. */
 static const char *plain_name(const char *name)
 {
-    const char *plain =
-        skip_prefix(skip_prefix(skip_prefix(name, "ksql.streams."), "consumer."), "producer.");
+    static const char *const prefixes[] = {"ksql.streams.", "main.consumer.", "consumer.", "producer.", NULL};
+    const char *plain = name;
 
+    for (const char *const *prefix = prefixes; *prefix; prefix++)
+        plain = skip_prefix(plain, *prefix);
     return strcasecmp(plain, "statestore.cache.max.bytes") == 0 ? "cache.max.bytes.buffering" : plain;
 }
 

@@ -69,6 +69,7 @@ static const struct {
     {"SET 'ksql.streams.auto.offset.reset' = 'LATEST'; SET 'commit.interval.ms' = '1'; SELECT n FROM orders "
      "EMIT CHANGES",
      ""},
+    {"SET 'ksql.streams.main.consumer.auto.offset.reset' = 'latest'; SELECT n FROM orders EMIT CHANGES", ""},
     {"SET 'auto.offset.reset' = 'latest'; UNSET 'auto.offset.reset'; SELECT n FROM orders EMIT CHANGES",
      "1; 2"},
     {"SET 'ksql.streams.producer.enable.idempotence' = 'true'; SET 'topic.min.insync.replicas' = '2';"

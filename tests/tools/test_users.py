@@ -143,6 +143,15 @@ def test_the_short_form_asks_before_it_removes_acls_that_it_doesnt_name(secure):
     assert acls(secure) == [("User:bob", "READ", "g")]
 
 
+def test_the_short_form_refuses_a_flag_that_would_be_ignored(secure):
+    """Without the flag, each command would grant or remove more than it says."""
+    secure.weir("acls add alice --operation Write --topic t")
+    for line in ("add bob --topic t --deny-host 10.0.0.1", "remove --topic t --operation Read --yes", "remove --topic t --allow-host 10.0.0.1 --yes",
+                 "remove --topic t --consumer --group g --yes"):
+        assert "need" in secure.weir(f"acls {line}", code=2).stderr
+    assert acls(secure) == [("User:alice", "WRITE", "t")]
+
+
 def test_kafkas_script_has_no_short_forms_of_acls(tmp_path):
     (tmp_path / "kafka-acls.sh").symlink_to(WEIR)
     assert "unexpected argument" in run(tmp_path / "kafka-acls.sh", "list", code=1).stderr

@@ -492,6 +492,27 @@ static void acls_list(struct tool *t, struct acls *s)
 
 /* ---- arguments ---- */
 
+/* Kafka's flags ignore a host or an operation that has no principal, and so grant or remove more than was meant.
+ * A short form refuses such a flag. */
+static void refuse_ignored_flags(struct tool *t)
+{
+    const bool allows = flag_given(&t->flags, "allow-principal"),
+               denies = flag_given(&t->flags, "deny-principal");
+
+    if (!is_short_form(t, "add") && !is_short_form(t, "remove"))
+        return;
+    if (flag_given(&t->flags, "deny-host") && !denies)
+        tool_usage(t,
+                   "--deny-host needs --deny-principal User:NAME; a user that is given as a word is allowed");
+    else if (flag_given(&t->flags, "allow-host") && !allows)
+        tool_usage(t, "--allow-host needs a user to allow");
+    else if (!allows && !denies &&
+             (flag_given(&t->flags, "operation") || flag_given(&t->flags, "producer") ||
+              flag_given(&t->flags, "consumer")))
+        tool_usage(t, "--operation, --producer and --consumer need a user, as in `weir acls remove alice "
+                      "--operation Read --topic orders`");
+}
+
 /* Checks which flags are combined. Returns false after printing an error. */
 static bool arguments_check(struct tool *t)
 {
@@ -517,6 +538,8 @@ static bool arguments_check(struct tool *t)
         tool_usage(t, "--idempotent needs --producer");
     else if (GIVEN("consumer") && !(GIVEN("topic") && GIVEN("group")))
         tool_usage(t, "--consumer needs --topic and --group");
+    else
+        refuse_ignored_flags(t);
     return !t->ended;
 #undef GIVEN
 }

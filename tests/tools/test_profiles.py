@@ -31,13 +31,19 @@ def prod(tmp_path):
     node.stop()
 
 
+def check_commands_reach_orders(*flags):
+    """Runs a command of each kind that reads the address by itself."""
+    weir("produce", "orders", *flags, input='{"a": "one"}\n')
+    for line, printed in (("topics", "orders"), ("consume orders --from-beginning --max-messages 1", "one"), ("sql 'SHOW TOPICS'", "orders"),
+                          ("metadata dump", "orders")):
+        assert printed in weir(*shlex.split(line), *flags).stdout, line
+    assert "orders" in weir("metadata", "shell", *flags, input="ls /image/topics/byName\n").stdout
+
+
 def test_a_profile_gives_every_kind_of_command_its_address_and_login(prod, monkeypatch):
     def run_all(*flags):
-        weir("produce", "orders", *flags, input="one\n")
-        for line, printed in (("topics", "orders"), ("consume orders --from-beginning --max-messages 1", "one"), ("users", "admin"),
-                              ("sql 'SHOW TOPICS'", "orders"), ("metadata dump", "orders")):
-            assert printed in weir(*shlex.split(line), *flags).stdout, line
-        assert "orders" in weir("metadata", "shell", *flags, input="ls /image/topics/byName\n").stdout
+        check_commands_reach_orders(*flags)
+        assert "admin" in weir("users", *flags).stdout
 
     monkeypatch.setenv("WEIR_PROFILE", "prod")
     run_all()
@@ -65,6 +71,51 @@ def test_the_login_of_a_profile_goes_to_no_other_cluster(prod, node, monkeypatch
     node.weir("produce t", input="one\n")
     weir("e2e-latency", node.bootstrap, "t", 1, "all", 1)
     assert node.weir("topics").stdout == "t\n"
+
+
+def test_an_address_among_the_settings_of_a_command_line_gets_no_login_of_a_profile(prod, node, monkeypatch):
+    """Kafka's producer benchmark is usually called in this way. The other node has no TLS."""
+    line = f"perf produce --topic t --num-records 1 --record-size 1 --throughput -1 --producer-props bootstrap.servers={node.bootstrap}".split()
+    node.weir("topics create t")
+    assert "not both" in weir(*line, "--profile", "prod", code=2).stderr
+    monkeypatch.setenv("WEIR_PROFILE", "prod")
+    weir(*line)
+
+
+@pytest.mark.parametrize("setting", ["bootstrap.servers", "metadata.broker.list"])
+def test_a_flag_wins_over_the_address_in_a_file(node, tmp_path, setting):
+    """Nothing listens at the file's address."""
+    (tmp_path / "file").write_text(f"{setting}=127.0.0.1:1\n")
+    weir("profiles", "add", "dev", "-b", node.bootstrap)
+    node.weir("topics create orders")
+    for flags in (["-b", node.bootstrap], ["--profile", "dev"]):
+        check_commands_reach_orders(*flags, "--command-config", tmp_path / "file")
+
+
+@pytest.mark.parametrize("variable, value", [("WEIR_BOOTSTRAP_SERVERS", "127.0.0.1:1"), ("WEIR_PROFILE", "down")])
+def test_the_address_in_a_file_wins_over_the_environment(node, tmp_path, monkeypatch, variable, value):
+    """Otherwise the file's login would go to a cluster that the command line doesn't name."""
+    (tmp_path / "file").write_text(f"bootstrap.servers={node.bootstrap}\n")
+    weir("profiles", "add", "down", "-b", "127.0.0.1:1")
+    node.weir("topics create orders")
+    monkeypatch.setenv(variable, value)
+    check_commands_reach_orders("--command-config", tmp_path / "file")
+    weir("sql", "-b", node.bootstrap, "CREATE STREAM s (a STRING) WITH (kafka_topic='orders', value_format='JSON')")
+    assert node.bootstrap in weir("sql", "--flink", "-c", tmp_path / "file", "SELECT a FROM s EMIT CHANGES").stdout
+
+
+def test_the_registrys_login_goes_to_another_registry_only_on_request(monkeypatch):
+    """No registry listens, so a command that tries to send the login fails with the code 1."""
+    weir("profiles", "add", "prod", "-b", "a:1", "-c", "/dev/stdin", input="schema.registry.url=http://127.0.0.1:1\nbasic.auth.user.info=me:SECRET")
+    monkeypatch.setenv("WEIR_PROFILE", "prod")
+    assert "another registry" in weir("schemas", "list", "--schema-registry", "http://127.0.0.1:2", code=2).stderr
+    weir("schemas", "list", "--schema-registry", "http://127.0.0.1:2", "--profile", "prod", code=1)
+    weir("schemas", "list", "--schema-registry", "http://127.0.0.1:1", code=1)
+
+
+def test_an_error_shows_no_value_of_a_misspelt_setting():
+    error = weir("consume", "t", "-c", "/dev/stdin", input="sasl.pasword=SECRET", code=2).stderr
+    assert "sasl.pasword" in error and "SECRET" not in error
 
 
 def test_command_config_replaces_the_login_of_a_profile(prod):

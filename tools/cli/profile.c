@@ -103,6 +103,24 @@ static bool takes_default_settings(const struct flags *f)
            !flag_is_present(f, "producer.config") && !flag_is_present(f, "consumer.config");
 }
 
+/* Returns true for a command line such as `--producer-props bootstrap.servers=HOST:PORT`. */
+static bool has_address_as_setting(struct tool *t)
+{
+    static const char *const flags[] = {"command-property", "producer-property", "consumer-property",
+                                        "producer-props", NULL};
+    struct property setting;
+
+    for (const char *const *flag = flags; *flag; flag++) {
+        const struct flag_value *list =
+            flag_is_present(&t->flags, *flag) ? flag_list(&t->flags, *flag) : NULL;
+
+        for (int i = 0; list && i < list->n; i++)
+            if (property_split(&t->arena, list->list[i], &setting) && is_brokers_setting(setting.name))
+                return true;
+    }
+    return false;
+}
+
 /* A profile that the user has asked for counts like the flags that it replaces. One from the environment only
  * gives their defaults. Commands tell the two apart if they can also work without a cluster. */
 static void set_from_profile(struct flags *f, const char *flag, const char *value)
@@ -111,6 +129,24 @@ static void set_from_profile(struct flags *f, const char *flag, const char *valu
         (void)flag_set(f, flag, value, NULL);
     else
         flag_set_default(f, flag, value);
+}
+
+/* A user may have forgotten WEIR_PROFILE, so the login for the profile's registry goes to no other registry.
+ * Returns false after printing an error. */
+static bool check_registry(struct tool *t, const char *name, const struct properties *settings)
+{
+    const char *own = properties_get(settings, "schema.registry.url");
+
+    if (!own || flag_given(&t->flags, "profile") || !flag_is_present(&t->flags, "schema-registry") ||
+        strcmp(own, flag_text(&t->flags, "schema-registry")) == 0)
+        return true;
+    each (setting, *settings)
+        if (!t->ended && (strstr(setting->name, "basic.auth.") || strstr(setting->name, "bearer.auth.")))
+            tool_usage(t,
+                       "WEIR_PROFILE has a login for another registry than that of --schema-registry; unset "
+                       "the variable, or add --profile %s to send that login",
+                       name);
+    return !t->ended;
 }
 
 static bool use_profile(struct tool *t, const char *name)
@@ -129,6 +165,8 @@ static bool use_profile(struct tool *t, const char *name)
         tool_usage(t, "the profile %s has no address; add bootstrap.servers=HOST:PORT to %s", name, path);
     if (t->ended || !tool_expand_settings(t, &address))
         return false;
+    if (takes_default_settings(&t->flags) && !check_registry(t, name, &settings))
+        return false;
     if (!flag_is_present(&t->flags, "bootstrap-controller"))
         set_from_profile(&t->flags, "bootstrap-server", address.v[0].value);
     if (takes_default_settings(&t->flags))
@@ -145,7 +183,7 @@ bool profile_choose_cluster(struct tool *t, bool has_address)
 
     if (!flag_is_defined(f, "profile"))
         return true;
-    has_address |= flag_given(f, "bootstrap-server");
+    has_address |= flag_given(f, "bootstrap-server") || has_address_as_setting(t);
     if (flag_given(f, "profile")) {
         if (has_address)
             tool_usage(

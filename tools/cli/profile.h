@@ -8,6 +8,9 @@
 #pragma once
 #include "tools/cli/tool.h"
 
+/* tool_exec() passes the default of --bootstrap-server to weir-console in this argument, before all flags. */
+#define DEFAULT_BROKERS_ARGUMENT "--default-brokers="
+
 #define PROFILE_ENDING ".properties"
 
 struct profile_names {
@@ -29,3 +32,9 @@ const char *profile_of_environment(const struct tool *t);
  * defaults come from WEIR_BOOTSTRAP_SERVERS and WEIR_COMMAND_CONFIG. `has_address` says that the command's
  * arguments have an address that is no flag. Returns false after printing an error. */
 bool profile_choose_cluster(struct tool *t, bool has_address);
+
+/* Returns true for the names, Java's and librdkafka's, of the client setting that has the cluster's address. */
+static inline bool is_brokers_setting(const char *name)
+{
+    return strcmp(name, "bootstrap.servers") == 0 || strcmp(name, "metadata.broker.list") == 0;
+}

@@ -10,6 +10,7 @@
 #include "net/client/client_security.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/connect_advice.h"
+#include "tools/cli/profile.h"
 #include "tools/cli/settings.h"
 #include <fcntl.h>
 #include <stdlib.h>
@@ -357,7 +358,8 @@ const char *tool_connection_flags(struct tool *t, struct arena *a)
 
 void tool_exec(struct tool *t, const char *program, const char *command)
 {
-    static const char *const names[] = {"bootstrap-server", "command-config", NULL};
+    const char *servers = flag_text(&t->flags, "bootstrap-server");
+    const char *settings = flag_text(&t->flags, "command-config");
     /* There is room for the program, the command, the two connection flags and the closing NULL. */
     char **argv = arena_array(&t->arena, char *, t->argc + 5);
     int n = 0;
@@ -365,10 +367,13 @@ void tool_exec(struct tool *t, const char *program, const char *command)
     argv[n++] = arena_str(&t->arena, SLICE(program));
     argv[n++] = arena_str(&t->arena, SLICE(command));
     /* Values that come from a profile or from the environment are passed as flags, so that the program needn't
-     * know those sources. */
-    for (const char *const *name = names; *name; name++)
-        if (flag_is_defined(&t->flags, *name) && !is_typed(&t->flags, *name) && flag_text(&t->flags, *name))
-            argv[n++] = arena_printf(&t->arena, "--%s=%s", *name, flag_text(&t->flags, *name));
+     * know those sources. A default address stays a default, because the settings may name other brokers. */
+    if (servers && !flag_given(&t->flags, "bootstrap-server"))
+        argv[n++] = arena_printf(&t->arena, DEFAULT_BROKERS_ARGUMENT "%s", servers);
+    else if (servers && !is_typed(&t->flags, "bootstrap-server"))
+        argv[n++] = arena_printf(&t->arena, "--bootstrap-server=%s", servers);
+    if (settings && !is_typed(&t->flags, "command-config"))
+        argv[n++] = arena_printf(&t->arena, "--command-config=%s", settings);
     for (int i = 0; i < t->argc; i++)
         argv[n++] = t->argv[i];
     t->world->exec(t->world->arg, program, argv);

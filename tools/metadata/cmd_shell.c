@@ -84,9 +84,6 @@ void cmd_metadata_shell(struct tool *t)
     struct metadata_shell m;
 
     if (!has_command && !script) {
-        /* weir-console would take the environment's broker for a flag, which contradicts another source. */
-        if (path_from_flags(t) || first_word > 0 || flag_given(&t->flags, "bootstrap-controller"))
-            flag_set_default(&t->flags, "bootstrap-server", NULL);
         tool_exec(t, "weir-console", "metadata-shell");
         return;
     }

@@ -2,6 +2,7 @@
 #include "base/system/io_uv_pipes.h"
 #include "base/text/text.h"
 #include "config/providers.h"
+#include "tools/cli/profile.h"
 #include "tools/console/program/console.h"
 #include <stdlib.h>
 
@@ -64,11 +65,14 @@ bool console_conf_set(struct console *c, const char *name, const char *value)
         c->group = arena_str(&c->arena, SLICE(value));
     c->transactional |= strcmp(name, "transactional.id") == 0;
     c->idempotence |= strcmp(name, "enable.idempotence") == 0;
-    if (rd_kafka_conf_set(c->conf, name, value, why, sizeof(why)) != RD_KAFKA_CONF_OK) {
+
+    const rd_kafka_conf_res_t result = rd_kafka_conf_set(c->conf, name, value, why, sizeof(why));
+
+    if (result == RD_KAFKA_CONF_UNKNOWN) /* The value of a misspelt setting may be a password. */
+        console_usage(c, "%s: %s", name, why);
+    else if (result != RD_KAFKA_CONF_OK)
         console_usage(c, "%s=%s: %s", name, value, why);
-        return false;
-    }
-    return true;
+    return result == RD_KAFKA_CONF_OK;
 }
 
 bool console_conf_set_from_flag(struct console *c, const char *name, const char *flag)
@@ -79,8 +83,7 @@ bool console_conf_set_from_flag(struct console *c, const char *name, const char 
 bool console_conf_begin(struct console *c)
 {
     c->conf = rd_kafka_conf_new();
-    return console_conf_set(c, "bootstrap.servers", flag_text(&c->flags, "bootstrap-server")) &&
-           console_conf_set(c, "client.id", "weir-console") &&
+    return console_conf_set(c, "client.id", "weir-console") &&
            console_conf_set(c, "socket.nagle.disable", "true"); /* else TLS can wait 40 ms for an ACK */
 }
 
@@ -170,6 +173,19 @@ static bool expand_settings(struct console *c)
     return !fault;
 }
 
+/* As in Kafka's tools, --bootstrap-server wins over the settings, which only replace the flag's default.
+ * Afterwards the flag has the one address that all clients of the command use. */
+static bool choose_brokers(struct console *c)
+{
+    const char *brokers = flag_text(&c->flags, "bootstrap-server");
+
+    each (setting, c->settings)
+        if (is_brokers_setting(setting->name) && !flag_given(&c->flags, "bootstrap-server"))
+            brokers = setting->value;
+    (void)flag_set(&c->flags, "bootstrap-server", brokers, NULL);
+    return console_conf_set(c, "bootstrap.servers", brokers);
+}
+
 bool console_conf_end(struct console *c, const char *file_flag, const char *older_file_flag,
                       const char *list_flag, const char *older_list_flag)
 {
@@ -188,7 +204,7 @@ bool console_conf_end(struct console *c, const char *file_flag, const char *olde
     each (setting, *all)
         if (!registry_is_client_setting(setting->name) && !console_conf_set(c, setting->name, setting->value))
             return false;
-    return console_security_apply(c);
+    return choose_brokers(c) && console_security_apply(c);
 }
 
 bool console_conf_prefer_idempotence(struct console *c)

@@ -3,8 +3,10 @@
 #include "base/check.h"
 #include "base/libc.h"
 #include "base/reason.h"
+#include "base/text/text.h"
 #include "base/text/utf8.h"
 #include "base/time.h"
+#include "tools/cli/profile.h"
 #include "tools/cli/short_form.h"
 #include "tools/console/program/console.h"
 #include "tools/console/program/shell.h"
@@ -156,7 +158,7 @@ static const struct {
 };
 
 /* Parses the flags of the command that argv[1] names, and runs that command. Returns the exit code. */
-static int command_run(struct console *c, int argc, char **argv)
+static int command_run(struct console *c, int argc, char **argv, const char *default_brokers)
 {
     struct bytes why;
 
@@ -179,6 +181,8 @@ static int command_run(struct console *c, int argc, char **argv)
             bytes_drop(&why);
             return EXIT_USAGE;
         }
+        if (default_brokers)
+            flag_set_default(&c->flags, "bootstrap-server", default_brokers);
         rows_init(&c->rows, &c->out, flag_given(&c->flags, "json") ? ROWS_JSON : ROWS_PLAIN, 0);
         int code = commands[i].run(c);
         rows_drop(&c->rows);
@@ -188,13 +192,28 @@ static int command_run(struct console *c, int argc, char **argv)
     return EXIT_USAGE;
 }
 
+/* Removes DEFAULT_BROKERS_ARGUMENT from the arguments, and returns its value. Returns NULL if there is none. */
+static const char *take_default_brokers(int *argc, char **argv)
+{
+    if (*argc < 3 || !slice_starts_with(SLICE(argv[2]), DEFAULT_BROKERS_ARGUMENT))
+        return NULL;
+
+    const char *brokers = argv[2] + strlen(DEFAULT_BROKERS_ARGUMENT);
+
+    memmove(argv + 2, argv + 3, (size_t)(*argc - 2) * sizeof(*argv));
+    (*argc)--;
+    return brokers;
+}
+
 int main(int argc, char **argv)
 {
+    const char *default_brokers = take_default_brokers(&argc, argv);
+
     /* libedit and wcwidth() need UTF-8. The user's own locale could change what tolower() does to
      * keywords. */
     (void)setlocale(LC_CTYPE, UTF8_LOCALE);
     if (argc > 1 && strcmp(argv[1], "metadata-shell") == 0)
-        return console_metadata_shell(argc - 2, argv + 2);
+        return console_metadata_shell(argc - 2, argv + 2, default_brokers);
 
     struct heap *heap = heap_new(false);
     struct console c = {.heap = heap};
@@ -204,7 +223,7 @@ int main(int argc, char **argv)
     ASSERT(signal(SIGPIPE, SIG_IGN) != SIG_ERR);
     arena_init(&c.arena, heap, SIZE_MAX);
     bytes_init(&c.out, heap);
-    int code = command_run(&c, argc, argv);
+    int code = command_run(&c, argc, argv, default_brokers);
     console_flush(&c);
     if (c.pipe_closed)
         code = EXIT_PIPE_CLOSED;

@@ -83,7 +83,7 @@ static void run_lines_from_stdin(struct session *s)
         s->tool.exit = EXIT_FAILED;
 }
 
-int console_metadata_shell(int argc, char **argv)
+int console_metadata_shell(int argc, char **argv, const char *default_brokers)
 {
     static const struct flag flags[] = {METADATA_SHELL_FLAGS, FLAGS_METADATA, {0}};
     static const struct tool_world world = {
@@ -96,7 +96,12 @@ int console_metadata_shell(int argc, char **argv)
     bytes_init(&why, s.tool.heap);
     s.tool.argc = argc;
     s.tool.argv = argv;
-    if (!flags_parse(&s.tool.flags, flags, argc, argv, 1, &s.tool.arena, &why)) {
+
+    const bool is_parsed = flags_parse(&s.tool.flags, flags, argc, argv, 1, &s.tool.arena, &why);
+
+    if (is_parsed)
+        flag_set_default(&s.tool.flags, "bootstrap-server", default_brokers);
+    if (!is_parsed) {
         tool_usage(&s.tool, "%.*s", STR(why));
     } else if (metadata_shell_open(&s.tool, &s.m)) {
         if (isatty(0))

@@ -2,4 +2,4 @@
 #pragma once
 
 /* Runs the command with these arguments. Returns the exit code. */
-int console_metadata_shell(int argc, char **argv);
+int console_metadata_shell(int argc, char **argv, const char *default_brokers);

@@ -164,7 +164,6 @@ int console_sql(struct console *c)
     command.options = (struct sql_options){
         .service_id = flag_text(&c->flags, "service-id"),
         .read_only = flag_given(&c->flags, "read-only") || command.shell.is_for_flink,
-        .flink_brokers = command.shell.is_for_flink ? flag_text(&c->flags, "bootstrap-server") : NULL,
         .is_headless = flag_given(&c->flags, "file"),
         .state_dir = state_dir ? state_dir : sql_state_path(&c->arena, "sql"),
         /* With --events the statements come from a web page, which must not read this machine's files. */
@@ -176,7 +175,7 @@ int console_sql(struct console *c)
         console_usage(c, "%s", e.message);
         return c->exit;
     }
-    if (command.options.flink_brokers && flag_given(&c->flags, "server")) {
+    if (command.shell.is_for_flink && flag_given(&c->flags, "server")) {
         console_usage(c, "--flink can't be used with --server");
         return c->exit;
     }
@@ -185,6 +184,8 @@ int console_sql(struct console *c)
         return c->exit;
     if (flag_given(&c->flags, "server"))
         return sql_shell_use_server(&command.shell, run_statements);
+    if (command.shell.is_for_flink)
+        command.options.flink_brokers = flag_text(&c->flags, "bootstrap-server");
     command.cluster = sql_cluster_open(c);
     if (!command.cluster)
         return c->exit;

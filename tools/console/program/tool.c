@@ -68,8 +68,6 @@ static void copy_settings(struct tool *t, const struct properties *p)
     add_file(t, "ssl.keystore.key", properties_get(p, "ssl.key.location"));
     each (setting, *p)
         add_setting(t, setting->name, setting->value);
-    if (properties_get(p, "bootstrap.servers")) /* in the console, this setting wins over the flag */
-        (void)flag_set(&t->flags, "bootstrap-server", properties_get(p, "bootstrap.servers"), NULL);
     if (host_check && strcmp(host_check, "none") == 0)
         add_setting(t, "ssl.endpoint.identification.algorithm", "");
 }

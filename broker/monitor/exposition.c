@@ -184,13 +184,14 @@ static bool carries_records(const struct api_counts *a)
     return a->key == API_Produce || a->origin == FETCH_OF_CONSUMER || a->origin == FETCH_OF_FOLLOWER;
 }
 
-static double count_offline_dirs(const struct numbers *n)
+/* Kafka takes a full directory offline, so an alert for Kafka learns of a full disk only by this count. */
+static double count_unwritable_dirs(const struct numbers *n)
 {
-    int offline = 0;
+    int unwritable = 0;
 
     for (int i = 0; i < n->n_dirs; i++)
-        offline += n->dirs[i].offline;
-    return offline;
+        unwritable += n->dirs[i].offline || n->dirs[i].full;
+    return unwritable;
 }
 
 static double count_log_syncs(const struct numbers *n)

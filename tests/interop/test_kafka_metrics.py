@@ -100,6 +100,7 @@ def work(cluster, controller, leader, follower):
         **counts, **{f"{name} topic=safe": value for name, value in counts.items()},
         "partitioncount": 2, "underreplicatedpartitions": 0, "underminisrpartitioncount": 0, "atminisrpartitioncount": 1,
         "replicascount topic=safe partition=0": 2, "atminisr topic=safe partition=0": 1, "underminisr topic=safe partition=0": 0,
+        "insyncreplicascount topic=safe partition=0": 2,
         "log_size topic=safe partition=0": 3 * len(SMALL), "offlinereplicacount": 0, "offlinelogdirectorycount": 0,
         "requests_total request=Produce version=7": 6, "requests_total request=FetchConsumer version=4": 4,
         "totaltimems_count_total request=Produce": 6, "totaltimems request=Produce quantile=0.99": is_positive,
@@ -109,9 +110,11 @@ def work(cluster, controller, leader, follower):
         "current_state current_state=observer": 1, "fetch_records_rate": is_positive, "append_records_rate": 0})
     wait_for_values(follower, {
         "partitioncount": 4, "bytesin_total": 2 * len(SMALL), "replicascount topic=safe partition=0": 0,
+        "insyncreplicascount topic=safe partition=0": 0,
         "atminisr topic=safe partition=0": 0, "log_size topic=safe partition=0": 3 * len(SMALL), "maxlag clientId=Replica": 0})
     wait_for_values(controller, {
         "activecontrollercount": 1, "offlinepartitionscount": 0, "fencedbrokercount": 0, "globaltopiccount": 3, "globalpartitioncount": 4,
+        "activebrokercount": 2, "preferredreplicaimbalancecount": 0,
         "current_state current_state=leader": 1, "current_epoch": is_positive, "high_watermark": is_positive,
         "log_end_offset": is_positive, "append_records_rate": is_positive, "fetch_records_rate": 0})
 
@@ -121,6 +124,7 @@ def follower_lags(leader, follower):
     for topic in "safe", "unclean":
         assert produce(leader, topic, SMALL, acks=1) == 0
     wait_for_values(leader, {"isrshrinks_total": isr_changes(leader, 2), "isrexpands_total": 0, "underreplicatedpartitions": 2,
+                             "insyncreplicascount topic=safe partition=0": 1,
                              "underminisrpartitioncount": 1, "underminisr topic=safe partition=0": 1, "atminisr topic=unclean partition=0": 1})
     assert produce(leader, "safe", SMALL) == NOT_ENOUGH_REPLICAS
     follower.resume()
@@ -131,10 +135,11 @@ def follower_lags(leader, follower):
 def brokers_stop(controller, leader, follower):
     """The controller takes a stopped follower out of the ISRs, which is no shrink. Then only that follower returns."""
     follower.stop()
-    wait_for_values(controller, {"offlinepartitionscount": 2, "fencedbrokercount": 1, "uncleanleaderelections_total": 0})
+    wait_for_values(controller, {"offlinepartitionscount": 2, "fencedbrokercount": 1, "uncleanleaderelections_total": 0,
+                                 "activebrokercount": 1, "preferredreplicaimbalancecount": 2})
     wait_for_values(leader, {"isrshrinks_total": isr_changes(leader, 2), "underreplicatedpartitions": 2, "underminisrpartitioncount": 1})
     leader.stop()
-    wait_for_values(controller, {"offlinepartitionscount": 4, "fencedbrokercount": 2})
+    wait_for_values(controller, {"offlinepartitionscount": 4, "fencedbrokercount": 2, "activebrokercount": 0, "preferredreplicaimbalancecount": 4})
     follower.start()
     wait_for_values(controller, {"uncleanleaderelections_total": 1, "fencedbrokercount": 1})
 

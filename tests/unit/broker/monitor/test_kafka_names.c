@@ -1,5 +1,6 @@
 /* The metrics with Kafka's names. tests/interop/test_kafka_metrics.py compares them with Kafka's. */
 #include "broker/monitor/recent.h"
+#include "broker/node/health_problem.h"
 #include "proto/schema/DeleteTopics.h"
 #include "tests/unit/broker/monitor/monitor_world.h"
 
@@ -44,6 +45,21 @@ TEST(kafka_names, an_unknown_topic_is_not_counted)
 
     CHECK(node_produce(w, "none", 0, &(struct node_batch){.producer_id = -1, .n = 1})->error_code != 0);
     check_metric(w, "\nkafka_server_brokertopicmetrics_totalproducerequests_total 0\n");
+    node_world_drop(w);
+}
+
+/* Kafka takes a full directory offline, so that count is how an alert for Kafka learns of a full disk. */
+TEST(kafka_names, a_full_directory_counts_as_offline_until_it_has_room)
+{
+    struct node_world *w = node_world_new(1, 1, sets, 3);
+
+    CHECK_EQ(node_topic(w, "a", 1, NULL, 0), 0);
+    sim_disk_limit(w->sim, 1, sim_disk_used(w->sim, 1) + (1 << 20));
+    CHECK(node_produce(w, "a", 0, &(struct node_batch){.producer_id = -1, .n = 1})->error_code != 0);
+    check_metric(w, "\nkafka_log_logmanager_offlinelogdirectorycount 1\n");
+    sim_disk_limit(w->sim, 1, -1);
+    node_run(w, 2 * PROBLEM_HOLD_FIRST_MS);
+    check_metric(w, "\nkafka_log_logmanager_offlinelogdirectorycount 0\n");
     node_world_drop(w);
 }
 

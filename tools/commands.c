@@ -118,6 +118,11 @@ static void report_unknown_command(struct tool *t, const char *word)
 
     for (int i = 0; i < commands_n; i++)
         names[i] = commands[i].name;
+    if (*word == '-') {
+        tool_usage(t, "flags come after the command: weir COMMAND %.*s ...; `weir help` lists the commands",
+                   (int)strcspn(word, "="), word);
+        return;
+    }
     if (subcommands_text(t, word)[0]) {
         tool_usage(t, "%s needs one of %s; `weir help %s` describes them", word, subcommands_text(t, word),
                    word);

@@ -44,6 +44,12 @@ def secure(tmp_path):
     node.stop()
 
 
+def test_a_command_says_that_its_pipe_of_settings_was_empty(node):
+    for command in ("topics create t", "produce t < /dev/null"):
+        assert "was empty" in shell(node, f"weir {command} -c <(false)").stderr
+    assert shell(node, "weir topics -c /dev/null").stderr == ""
+
+
 def test_each_kind_of_command_logs_in_with_settings_from_a_pipe(secure):
     """The node admits nobody without the settings. `sql` has two clients, which both need them."""
     for command, printed in (("topics list", "t"), ("consume t --from-beginning --max-messages 1", "one"),

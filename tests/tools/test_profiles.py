@@ -126,19 +126,22 @@ def test_command_config_replaces_the_login_of_a_profile(prod):
 
 
 @pytest.mark.parametrize("other", ["WEIR_BOOTSTRAP_SERVERS", "WEIR_COMMAND_CONFIG"])
-def test_variables_that_may_mean_two_clusters_are_refused(other, monkeypatch):
+def test_variables_that_may_mean_two_clusters_are_refused(other, monkeypatch, tmp_path):
     weir("profiles", "add", "dev", "-b", "127.0.0.1:1")
     monkeypatch.setenv("WEIR_PROFILE", "dev")
     monkeypatch.setenv(other, "127.0.0.1:2")
     assert f"both WEIR_PROFILE and {other} are set" in weir("topics", code=2).stderr
+    (tmp_path / "kafka-topics.sh").symlink_to(WEIR)
+    assert f"both WEIR_PROFILE and {other} are set" in run(tmp_path / "kafka-topics.sh", "--delete", "--topic", "x", code=1).stderr
 
 
 def test_kafkas_scripts_use_a_profile_only_if_a_flag_asks(prod, node, tmp_path):
     script = tmp_path / "kafka-topics.sh"
     script.symlink_to(WEIR)
     node.weir("topics create t")
-    env = {**os.environ, "WEIR_PROFILE": "prod", "WEIR_BOOTSTRAP_SERVERS": node.bootstrap}
-    assert run(script, "--list", env=env).stdout == "t\n"
+    (tmp_path / "file").write_text(f"bootstrap.servers={node.bootstrap}\n")
+    env = {**os.environ, "WEIR_PROFILE": "unknown"}
+    assert run(script, "--list", "--command-config", tmp_path / "file", env=env).stdout == "t\n"
     assert run(script, "--list", "--profile", "prod", env=env).stdout == "orders\n"
 
 
@@ -185,6 +188,8 @@ def test_a_profile_is_neither_replaced_nor_removed_by_accident(profiles):
 @pytest.mark.parametrize("line, advice", [
     ("topics --profile dew", "did you mean dev?"),
     ("topics --profile ../profiles/dev", "there is no profile"),
+    ("topics --profile other --profile dev", "only once"),
+    ("--profile dev topics list", "flags come after the command: weir COMMAND --profile"),
     ("topics --profile empty", "add bootstrap.servers=HOST:PORT"),
     ("profiles add ../x -b a:1", "only letters"),
     ("profiles add x", "needs the cluster's address"),

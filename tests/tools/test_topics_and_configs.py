@@ -182,7 +182,7 @@ def test_list_shows_the_sizes_of_one_replica_and_of_all(cluster):
     until("all replicas have the records", lambda: sizes()["t"]["bytesOfAllReplicas"] == 3 * sizes()["t"]["bytes"])
     on_disk = sum(path.stat().st_size for path in cluster.nodes[0].data.glob("*/t-*/*.log"))
     assert sizes()["t"] == {"partitions": 2, "bytes": on_disk, "bytesOfAllReplicas": 3 * on_disk} and sizes()["empty"]["bytes"] == 0
-    assert cluster.weir("topics list --sizes --topic t").stdout.split()[4:] == ["t", "2", str(on_disk), str(3 * on_disk)]
+    assert cluster.weir("topics list --sizes --topic t").stdout.split()[2:] == ["BYTES", "BYTES-OF-ALL-REPLICAS", "t", "2", str(on_disk), str(3 * on_disk)]
     cluster.nodes[2].stop()
     assert sizes()["t"] == {"partitions": 2, "bytes": on_disk, "bytesOfAllReplicas": None}
     assert "at least" in on_terminal(cluster, "topics list --sizes")

@@ -104,6 +104,10 @@ def test_describe_shows_only_that_users_acls_and_quotas(secure):
     assert ([a["resourceName"] for a in bob["acls"]], [q["value"] for q in bob["quotas"]]) == (["of-bob"], [2])
 
 
+def test_describe_doesnt_let_a_super_user_pass_for_one_without_rights(secure):
+    assert "super.users" in secure.weir("users describe admin").stdout
+
+
 def test_a_user_without_rights_is_told_which_right_is_missing(secure):
     secure.weir("users create alice --password secret")
     for command in ("users", "users create bob --password x", "acls", "quotas", "topics list --sizes"):
@@ -121,6 +125,31 @@ def test_the_short_forms_of_acls_do_what_kafkas_flags_do(secure):
     secure.weir("acls --add --allow-principal User:alice --consumer --topic t --group g")
     assert sorted(short.splitlines()) == sorted(secure.weir("acls --list --principal User:alice").stdout.splitlines())
     assert "No ACL was removed" in secure.weir("acls remove alice --topic t").stderr
+
+
+def test_only_kafkas_flags_grant_all_operations_unasked(secure):
+    assert "needs --producer, --consumer or --operation" in secure.weir("acls add ann --topic orders", code=2).stderr
+    secure.weir("acls --add --allow-principal User:bob --topic orders")
+    assert acls(secure) == [("User:bob", "ALL", "orders")]
+
+
+def test_the_short_form_warns_of_an_acl_that_cant_match(secure):
+    def warning(*words):
+        return secure.weir("acls", *words, "--operation", "Read").stderr
+
+    assert "--resource-pattern-type prefixed" in warning("add", "ann", "--topic", "team-*")
+    assert "no wildcard" in warning("add", "ann", "--group", "*", "--resource-pattern-type", "prefixed")
+    assert "repeat --topic" in warning("add", "ann", "--topic", "a,b")
+    assert "did you mean User:ann?" in warning("add", "user:ann", "--topic", "t")
+    assert "did you mean User:eve?" in warning("add", "--deny-principal", "user:eve", "--topic", "t")
+    assert warning("add", "User:*", "--topic", "*", "--group", "a,b") == ""
+    assert warning("--add", "--allow-principal", "user:ann", "--topic", "team-*") == ""
+
+
+def test_only_the_short_form_prints_the_acls_that_it_has_removed(secure):
+    secure.weir("acls add alice bob --operation Read --topic t")
+    assert "User:alice" in secure.weir("acls remove alice --yes").stdout
+    assert secure.weir("acls --remove --topic t").stdout == "" and acls(secure) == []
 
 
 def test_only_the_short_form_lists_acls_as_a_table(secure):
@@ -182,12 +211,22 @@ def test_delete_takes_the_named_quotas_or_all_of_exactly_that_entity(node):
     assert "no quota is set" in node.weir("quotas delete alice", code=1).stderr
 
 
+def test_a_quota_of_a_user_named_default_can_be_deleted(node):
+    node.weir("configs --alter --user default --add-config producer_byte_rate=1")
+    node.weir("quotas delete default")
+    assert quotas(node) == []
+
+
 @pytest.mark.parametrize("words, advice", [
     (["set", "alice", "producer_rate=1"], "did you mean producer_byte_rate?"),
     (["set", "--client", "c", "speed=1", "producer_byte_rate=1"], "the quotas are"),
     (["set", "producer_byte_rate=1"], "name a user"),
     (["set", "alice"], "set needs a quota"),
     (["set", "", "producer_byte_rate=1"], "is empty"),
+    (["set", "*", "producer_byte_rate=1"], "--user-defaults"),
+    (["set", "default", "producer_byte_rate=1"], "--user-defaults"),
+    (["set", "--client", "*", "producer_byte_rate=1"], "--client-defaults"),
+    (["set", "alice", "producer_byte_rate=10M"], "KB, MB, GB"),
     (["delete", "alice", "producer_byte_rate=1"], "only the name"),
     (["delete", "alice", "bob"], "there is no quota"),
 ])
@@ -197,7 +236,8 @@ def test_a_mistake_in_a_quota_gets_advice(words, advice):
 
 def test_an_action_may_have_a_name_that_people_guess(secure):
     for line in ("users add alice --password a", "users passwd alice --password b", "users set alice --password c", "users show alice",
-                 "quotas add alice producer_byte_rate=1", "quotas describe alice", "quotas remove alice", "acls create alice --topic t",
-                 "acls ls", "acls delete alice --topic t", "users remove alice --yes", "topics add t", "topics remove t"):
+                 "quotas add alice producer_byte_rate=1", "quotas describe alice", "quotas get alice", "quotas remove alice",
+                 "acls create alice --topic t --operation All", "acls ls",
+                 "acls delete alice --topic t", "users remove alice --yes", "topics add t", "topics remove t"):
         secure.weir(line)
     assert (secure.weir("users").stdout, acls(secure), quotas(secure), secure.weir("topics").stdout) == ("admin\n", [], [], "")

@@ -8,6 +8,7 @@
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/client/session.h"
+#include <strings.h>
 
 /* clang-format off */
 const struct flag flags_acls[] = {
@@ -21,7 +22,7 @@ const struct flag flags_acls[] = {
     {"delegation-token", 0, FLAG_LIST, "ID", NULL, NULL, "a delegation token"},
     {"user-principal", 0, FLAG_LIST, "USER", NULL, NULL, "a user for whom others may create delegation tokens"},
     {"resource-pattern-type", 0, FLAG_TEXT, "TYPE", "literal", NULL, "literal: exactly this name; prefixed: all names that begin with it; to list and remove also any, or match: all ACLs that apply to the name"},
-    {"operation", 0, FLAG_LIST, "NAME", NULL, NULL, "Read, Write, Create, ...; the default is All"},
+    {"operation", 0, FLAG_LIST, "NAME", NULL, NULL, "Read, Write, Create, ..., or All; All is the default, except in `weir acls add`"},
     {"allow-principal", 0, FLAG_LIST, "USER", NULL, NULL, "allow the operation for this user: User:alice; User:'*' is everybody"},
     {"deny-principal", 0, FLAG_LIST, "USER", NULL, NULL, "deny the operation for this user, even if another ACL allows it"},
     {"allow-host", 0, FLAG_LIST, "ADDRESS", NULL, NULL, "--allow-principal applies only to clients from this address, or from a range such as 10.0.0.0/8"},
@@ -254,10 +255,47 @@ static void print_acl_row(struct rows *r, const acl_entry *a, const char *headin
 
 /* ---- --add ---- */
 
+static void warn_of_resource_name(struct tool *t, const struct resource *r, int8_t pattern)
+{
+    const char *name = arena_str(&t->arena, r->name);
+    const bool means_all = pattern == ACL_LITERAL && strcmp(name, "*") == 0;
+
+    if (strchr(name, '*') && !means_all)
+        tool_warn(
+            t,
+            "weir: warning: the * in \"%s\" is no wildcard; for all names with a certain beginning, give "
+            "only that beginning, and --resource-pattern-type prefixed",
+            name);
+    if (r->type == RES_TOPIC && strchr(name, ','))
+        tool_warn(t, "weir: warning: no topic can have the name \"%s\"; repeat --topic for each topic", name);
+}
+
+static void warn_of_principals(struct tool *t, const char *flag)
+{
+    const struct flag_value *who = flag_list(&t->flags, flag);
+    const size_t len = strlen("User:");
+
+    for (int i = 0; i < who->n; i++)
+        if (strncasecmp(who->list[i], "User:", len) == 0 && strncmp(who->list[i], "User:", len) != 0)
+            tool_warn(t, "weir: warning: %s matches no user, because case matters; did you mean User:%s?",
+                      who->list[i], who->list[i] + len);
+}
+
+/* A cluster accepts any text in an ACL, so a mistake would show only when a client is refused, or isn't. */
+static void warn_of_acls_that_cant_match(struct tool *t, const struct acls *s)
+{
+    each (r, s->resources)
+        warn_of_resource_name(t, r, s->pattern);
+    warn_of_principals(t, "allow-principal");
+    warn_of_principals(t, "deny-principal");
+}
+
 static void acls_add(struct tool *t, const struct acls *s)
 {
     struct CreateAclsRequest *in = session_request(t, API_CreateAcls);
 
+    if (is_short_form(t, "add"))
+        warn_of_acls_that_cant_match(t, s);
     PROTO_ARRAY_NEW(&t->arena, CreateAclsRequest_AclCreation, in->creations, s->entries.n);
     for (int i = 0; i < s->entries.n; i++) {
         const acl_entry *a = &s->entries.v[i];
@@ -368,7 +406,7 @@ static void acls_remove(struct tool *t, const struct acls *s)
             t, "No ACL was removed, because none has exactly this user, operation and resource. `weir acls "
                "list` shows the ACLs.");
 
-    const bool shows_table = n_removed > 0 && is_short_form(t, "remove") && screen_is_terminal(t);
+    const bool shows_table = n_removed > 0 && is_short_form(t, "remove");
 
     if (shows_table)
         rows_printf(&t->rows, "Removed:\n");
@@ -579,6 +617,16 @@ static bool removes_all_of_users(const struct tool *t)
     return is_short_form(t, "remove") && flag_given(&t->flags, "allow-principal");
 }
 
+/* Kafka's --add takes a missing operation for All. The short form grants only what is spelt out. */
+static bool lacks_operation(const struct tool *t)
+{
+    const struct flags *f = &t->flags;
+    const bool names_operation =
+        flag_given(f, "operation") || flag_given(f, "producer") || flag_given(f, "consumer");
+
+    return is_short_form(t, "add") && !names_operation;
+}
+
 void cmd_acls(struct tool *t)
 {
     const char *pattern = flag_text(&t->flags, "resource-pattern-type");
@@ -600,6 +648,11 @@ void cmd_acls(struct tool *t)
     s->is_all_of_users = s->resources.n == 0 && removes_all_of_users(t);
     if (!lists && s->resources.n == 0 && !s->is_all_of_users) {
         tool_usage(t, "acls needs a resource: --topic, --group, --transactional-id or --cluster");
+        return;
+    }
+    if (lacks_operation(t)) {
+        tool_usage(t,
+                   "`weir acls add` needs --producer, --consumer or --operation NAME, where NAME may be All");
         return;
     }
     if ((!lists && !build_acls_from_flags(t, s)) || !session_begin(t))

@@ -454,7 +454,7 @@ int quotas_print_of_user(struct tool *t, const char *user)
     return 0;
 }
 
-/* Turns a value such as 10MB or 1.5GiB/s into bytes. Any other text stays as it is. */
+/* Turns a value such as 10MB or 1.5GiB/s into bytes. Returns NULL after printing an error. */
 static const char *convert_byte_rate(struct tool *t, const char *text)
 {
     static const struct {
@@ -470,7 +470,12 @@ static const char *convert_byte_rate(struct tool *t, const char *text)
     for (size_t i = 0; end != text && i < sizeof(units) / sizeof(units[0]); i++)
         if (slice_is(unit, units[i].name))
             return arena_printf(&t->arena, "%.0f", number * units[i].bytes);
-    return text;
+    if (end != text && !*end)
+        return text;
+    tool_usage(
+        t, "\"%s\" is no rate of bytes; write a number, with or without a unit: KB, MB, GB, KiB, MiB or GiB",
+        text);
+    return NULL;
 }
 
 /* Adds QUOTA=VALUE to s->add, or QUOTA to s->remove. */
@@ -491,7 +496,7 @@ static void add_quota_word(struct tool *t, struct client_configs *s, const char 
         tool_usage(t, "there is no quota \"%s\"; did you mean %s?", quota.name, near);
     else if (has_value != flag_given(&t->flags, "set"))
         tool_usage(t, "set takes %s=VALUE, and delete takes only the name %s", near, near);
-    if (has_value && is_byte_rate(SLICE(quota.name)))
+    if (!t->ended && has_value && is_byte_rate(SLICE(quota.name)))
         quota.value = convert_byte_rate(t, quota.value);
     *vector_add(&t->arena, has_value ? &s->add : &s->remove) = quota;
 }
@@ -503,6 +508,13 @@ static bool is_user_name(const char *word)
         if (strcmp(word, quota_names[i]) == 0)
             return false;
     return !strchr(word, '=') || isupper((unsigned char)*word);
+}
+
+/* Returns true for the words by which people try to set a quota for everybody. A cluster takes each for a name. */
+static bool is_meant_as_default(const char *name)
+{
+    return strcmp(name, "*") == 0 || strcmp(name, "default") == 0 || strcmp(name, "<default>") == 0 ||
+           strcmp(name, "(default)") == 0;
 }
 
 /* Reads the entity and the quotas into `s`. Returns false after printing an error. */
@@ -519,6 +531,11 @@ static bool read_quota_arguments(struct tool *t, struct client_configs *s)
             tool_usage(t, "give either \"%s\" or --%s, not both", name, types[i].defaults);
         else if (name && !*name) /* An unset variable of a script must not change the default. */
             tool_usage(t, "the name of the %s is empty", types[i].singular);
+        else if (name && is_meant_as_default(name) && flag_given(&t->flags, "set"))
+            tool_usage(t,
+                       "\"%s\" would limit only the %s of that very name; to limit each %s, give --%s. `weir "
+                       "configs` takes any name",
+                       name, types[i].singular, types[i].singular, types[i].defaults);
         else if (name || is_default)
             s->parts[s->n++] = (struct entity_part){.type = &types[i], .name = name ?: ""};
     }

@@ -168,14 +168,16 @@ static void add_size_field(struct tool *t, const char *key, int64_t bytes, bool 
 
 static void topics_list_sizes(struct tool *t, const struct topics *topics)
 {
-    static const struct column columns[] = {
+    const bool has_units =
+        screen_is_terminal(t); /* a script gets plain numbers, so the heading has the unit */
+    const struct column columns[] = {
         COLUMN("TOPIC", "{topic}"),
         COLUMN("PARTITIONS", "{partitions}"),
-        COLUMN("SIZE", "{bytes|unknown}"),
-        COLUMN("ALL-REPLICAS", "{bytesOfAllReplicas|unknown}"),
+        COLUMN(has_units ? "SIZE" : "BYTES", "{bytes|unknown}"),
+        COLUMN(has_units ? "ALL-REPLICAS" : "BYTES-OF-ALL-REPLICAS", "{bytesOfAllReplicas|unknown}"),
         {0},
     };
-    static const struct layout layout = {.columns = columns};
+    const struct layout layout = {.columns = columns};
     struct topic_size *sizes = arena_array(&t->arena, *sizes, topics->n + 1);
     struct view view;
 

@@ -88,7 +88,13 @@ static void users_describe(struct tool *t, const scram_user *user, const char *n
     else
         rows_printf(r, "The user %s has no password for SCRAM.\n", name);
     rows_printf(r, "\n");
-    n_found += acls_print_of_principal(t, arena_printf(&t->arena, "User:%s", name));
+
+    const int n_acls = acls_print_of_principal(t, arena_printf(&t->arena, "User:%s", name));
+
+    if (n_acls == 0)
+        rows_printf(
+            r, "A super user needs no ACLs: whoever is in the brokers' super.users may do everything.\n");
+    n_found += n_acls;
     rows_printf(r, "\n");
     n_found += quotas_print_of_user(t, name);
     row_end(r);

@@ -185,18 +185,21 @@ bool profile_choose_cluster(struct tool *t, bool has_address)
         return true;
     has_address |= flag_given(f, "bootstrap-server") || has_address_as_setting(t);
     if (flag_given(f, "profile")) {
-        if (has_address)
+        if (flag_list(f, "profile")->times > 1)
+            tool_usage(t, "give --profile only once: a command works with one cluster");
+        else if (has_address)
             tool_usage(
                 t, "give either --profile or --bootstrap-server, not both: a profile has its own address");
         return !t->ended && use_profile(t, flag_text(f, "profile"));
     }
     has_address |= flag_is_present(f, "bootstrap-controller");
-    if (profile_of_environment(t) && !has_address && !t->as_script) {
+    if (profile_of_environment(t) && !has_address) {
+        /* Kafka's scripts don't use WEIR_PROFILE, but whoever has set it may believe that they do. */
         if (servers || settings)
             tool_usage(t,
                        "both WEIR_PROFILE and %s are set, and may mean different clusters; unset one of them",
                        servers ? "WEIR_BOOTSTRAP_SERVERS" : "WEIR_COMMAND_CONFIG");
-        return !t->ended && use_profile(t, profile_of_environment(t));
+        return !t->ended && (t->as_script || use_profile(t, profile_of_environment(t)));
     }
     if (servers)
         flag_set_default(f, "bootstrap-server", servers);

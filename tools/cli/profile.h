@@ -4,7 +4,7 @@
  * Loop:   the main thread.
  * Memory: from t->arena.
  * Always: --bootstrap-server never gets the login of a profile, which is meant for another cluster.
- *         Under the name of one of Kafka's scripts, WEIR_PROFILE has no effect. */
+ *         Under the name of one of Kafka's scripts, WEIR_PROFILE chooses no profile. */
 #pragma once
 #include "tools/cli/tool.h"
 

@@ -65,6 +65,7 @@ static const struct {
     {"delete", {"remove"}},
     {"remove", {"delete"}},
     {"show", {"describe", "list"}},
+    {"get", {"describe", "list"}},
     {"describe", {"list"}},
     {"ls", {"list"}},
 };

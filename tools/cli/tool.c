@@ -10,6 +10,7 @@
 #include "net/client/client_security.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/connect_advice.h"
+#include "tools/cli/empty_pipe.h"
 #include "tools/cli/profile.h"
 #include "tools/cli/settings.h"
 #include <fcntl.h>
@@ -154,6 +155,9 @@ bool tool_read_properties(struct tool *t, const char *path, struct properties *o
 
     if (!tool_read_file(t, path, &text))
         return false;
+    if (text.len == 0 && path_is_pipe(path))
+        tool_warn(t, "weir: " EMPTY_PIPE_WARNING, path);
+
     const char *fault = properties_parse(&t->arena, text, out);
     if (fault)
         tool_fail(t, "%s: %s", path, fault);

@@ -2,6 +2,7 @@
 #include "base/system/io_uv_pipes.h"
 #include "base/text/text.h"
 #include "config/providers.h"
+#include "tools/cli/empty_pipe.h"
 #include "tools/cli/profile.h"
 #include "tools/console/program/console.h"
 #include <stdlib.h>
@@ -116,6 +117,9 @@ static bool properties_read(struct console *c, const char *path, struct properti
 
     if (!console_read_file(c, path, &text))
         return false;
+    if (text.len == 0 && path_is_pipe(path))
+        console_warn("weir", arena_printf(&c->arena, EMPTY_PIPE_WARNING, path));
+
     const char *fault = properties_parse(&c->arena, text, out);
     if (fault)
         console_usage(c, "%s: %s", path, fault);

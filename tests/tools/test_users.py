@@ -90,6 +90,7 @@ def test_a_mistake_changes_no_password(secure):
     secure.weir("users create alice --password old")
     for line, code, advice in (("create alice --password new", 1, "exists already"), ("set-password alcie --password new", 1, "no user"),
                                ("set-password alice", 2, "--password-file"), ("set-password alice --password-file /dev/null", 2, "empty"),
+                               ("create bob --password new --iterations 2000000000", 2, "from 4096 to 16384"),
                                ("create User:bob --password new", 2, "did you mean bob?"), ("describe bob", 1, "there is no user bob")):
         assert advice in secure.weir(f"users {line}", code=code).stderr, line
     assert logs_in(secure, "alice", "old") and secure.weir("users").stdout == "admin\nalice\n"

@@ -237,8 +237,9 @@ static bool check_arguments(struct tool *t, const char *name)
         tool_usage(t, "--password, --password-file and --iterations are only for create and set-password");
     else if (GIVEN("password") && GIVEN("password-file"))
         tool_usage(t, "give either --password or --password-file, not both");
-    else if (GIVEN("iterations") && (iterations < SCRAM_USERS_ITERATIONS || iterations > INT32_MAX))
-        tool_usage(t, "--iterations must be at least %d", SCRAM_USERS_ITERATIONS);
+    else if (GIVEN("iterations") &&
+             (iterations < SCRAM_USERS_ITERATIONS || iterations > SCRAM_ITERATIONS_MAX))
+        tool_usage(t, "--iterations must be from %d to %d", SCRAM_USERS_ITERATIONS, SCRAM_ITERATIONS_MAX);
     else if (GIVEN("mechanism"))
         (void)scram_users_parse_mechanism(t, flag_text(&t->flags, "mechanism"));
     return !t->ended;

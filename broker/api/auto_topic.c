@@ -4,7 +4,7 @@
 #include "broker/api/handlers.h"
 #include "broker/control/controller/control.h"
 #include "broker/peer/leader_apis.h"
-#include "broker/request/client_log.h"
+#include "broker/request/caller.h"
 #include "broker/services/registry/state/registry_coordinator.h"
 #include "metadata/topic_name.h"
 #include "proto/keys.h"

@@ -2,8 +2,8 @@
 #include "base/call.h"
 #include "base/text/text.h"
 #include "broker/events/events.h"
-#include "broker/request/client_log.h"
 #include "cluster/findings.h"
+#include "net/client_log.h"
 #include "proto/lag_codes.h"
 #include "proto/wire.h"
 

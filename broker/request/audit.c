@@ -21,6 +21,11 @@
 
 enum { WHO_MAX = CLIENT_NAME_MAX + 64, DETAILS_LINE_MAX = 560 };
 
+struct client_log *net_client_log(struct net *net)
+{
+    return &net->log;
+}
+
 static char *caller_text(char to[WHO_MAX], const struct principal *who, const struct addr *peer)
 {
     char ip[IP_TEXT_MAX], name[CLIENT_NAME_MAX];
@@ -276,17 +281,32 @@ void audit_change(const struct caller_identity *c, const char *what)
     charge_line(c);
 }
 
+const char *audit_caller_text(struct arena *a, const struct caller_identity *c)
+{
+    return caller_text(arena_alloc(a, WHO_MAX), c->principal, c->peer);
+}
+
+void audit_denial(const struct caller_identity *c, enum acl_operation op, enum acl_resource type,
+                  struct slice name)
+{
+    char who[WHO_MAX], text[CLIENT_NAME_MAX];
+
+    if (!client_log_admits(c->log, c->peer, TR_audit_denied))
+        return;
+    TRACE(c->net->node->io, audit_denied, caller_text(who, c->principal, c->peer),
+          acl_operation_name((int)op), acl_resource_name((int)type), client_name_text(text, name),
+          c->request_name);
+    tell_denial(c, op, type, name);
+}
+
 bool audit_caller(const struct caller_identity *c, bool allowed, enum acl_operation op,
                   enum acl_resource type, struct slice name)
 {
     const struct node *node = c->net->node;
     char who[WHO_MAX], text[CLIENT_NAME_MAX];
 
-    if (!allowed && client_log_admits(c->log, c->peer, TR_audit_denied)) {
-        TRACE(node->io, audit_denied, caller_text(who, c->principal, c->peer), acl_operation_name((int)op),
-              acl_resource_name((int)type), client_name_text(text, name), c->request_name);
-        tell_denial(c, op, type, name);
-    }
+    if (!allowed)
+        audit_denial(c, op, type, name);
     if (!allowed || !node->authorizer || !is_change(op))
         return allowed;
     if (!audit_admits_change(c))
@@ -363,6 +383,31 @@ void audit_request(const struct request *r)
     if (q->outer_request)
         log_change(q->outer_request, r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME);
     log_request_details(r);
+}
+
+/* ---- Requests that are administrative only at times ---- */
+
+static bool admit_and_log(const struct request *r)
+{
+    if (!request_may_change(r))
+        return false;
+    audit_request(r);
+    return true;
+}
+
+bool audit_offset_reset(const struct request *r)
+{
+    if (!r->conn || commit_is_routine(r, &r->conn->allowed_commit))
+        return true;
+    if (!admit_and_log(r))
+        return false;
+    r->conn->allowed_commit = last_commit_of(r);
+    return true;
+}
+
+bool audit_forced_markers(const struct request *r)
+{
+    return !r->conn || r->conn->has_broker_client_id || admit_and_log(r);
 }
 
 /* ---- A long list of changes ---- */

@@ -3,8 +3,8 @@
  * Loop:   the loop of `net`.
  * Always: permissions come from the principal alone, never from the way in which a request has arrived. */
 #pragma once
-#include "broker/request/client_log.h"
 #include "broker/security/authorize.h"
+#include "net/client_log.h"
 
 struct net_loop;
 
@@ -33,3 +33,8 @@ bool caller_may_name_payer(const struct caller_identity *c);
  * ACL for the literal name "*". The ACLs of single resources don't count, and neither does
  * allow.everyone.if.no.acl.found. */
 bool caller_authorize_all(const struct caller_identity *c, enum acl_operation op, enum acl_resource type);
+
+/* Like TRACE_LIMITED(), with the rate limit of the serving loop `net`. */
+#define TRACE_CLIENT(net, ...) TRACE_LIMITED(net_client_log(net), __VA_ARGS__)
+struct net;
+struct client_log *net_client_log(struct net *net);

@@ -135,6 +135,27 @@ static void tell_deleted_offsets(struct change *c, const struct OffsetDeleteRequ
     tell_if_any(c, "deleted offsets of group ", in->group_id);
 }
 
+struct last_commit last_commit_of(const struct request *r)
+{
+    const struct OffsetCommitRequest *in = r->in;
+
+    return (struct last_commit){event_key(0, in->group_id), loop_now(r->net->loop)};
+}
+
+bool commit_is_routine(const struct request *r, struct last_commit *last)
+{
+    const struct OffsetCommitRequest *in = r->in;
+
+    if (in->generation_id_or_member_epoch >= 0)
+        return true;
+    const struct last_commit now = last_commit_of(r);
+
+    if (now.group != last->group || now.at - last->at > (int64_t)ROUTINE_COMMIT_MINUTES * 60 * NS_PER_S)
+        return false;
+    *last = now;
+    return true;
+}
+
 /* Reports a commit from a client that isn't a member of the group, such as a tool that resets offsets. A
  * consumer that assigns its partitions itself commits in the same way, but all the time. So further commits
  * of a connection for the same group are routine, and get no event. The response has the topics and
@@ -144,16 +165,8 @@ static void tell_commit(struct change *c, const struct OffsetCommitRequest *in,
 {
     const struct request *r = c->request;
 
-    if (in->generation_id_or_member_epoch >= 0 || !r->conn)
+    if (!r->conn || commit_is_routine(r, &r->conn->effective_commit))
         return;
-    const uint64_t group = event_key(0, in->group_id);
-    const int64_t now = loop_now(r->net->loop);
-
-    if (group == r->conn->committed_group &&
-        now - r->conn->committed_at <= (int64_t)ROUTINE_COMMIT_MINUTES * 60 * NS_PER_S) {
-        r->conn->committed_at = now;
-        return;
-    }
     for (int32_t i = 0; i < out->topics.n; i++) {
         const struct OffsetCommitRequest_OffsetCommitRequestTopic *t = &in->topics.v[i];
         const struct image_topic *by_id = image_topic_by_id(r->net->image, t->topic_id);
@@ -165,8 +178,7 @@ static void tell_commit(struct change *c, const struct OffsetCommitRequest *in,
     }
     if (c->event.count == 0) /* the client may try again */
         return;
-    r->conn->committed_group = group;
-    r->conn->committed_at = now;
+    r->conn->effective_commit = last_commit_of(r);
     tell(c, "set the offsets of group ", in->group_id);
 }
 

@@ -16,10 +16,22 @@
  * Memory: a request causes at most REQUEST_EVENTS_MAX events, plus one event that says that there were
  *         more. */
 #pragma once
+#include "base/mem.h"
 
 struct request;
 
 enum { ROUTINE_COMMIT_MINUTES = 15, REQUEST_EVENTS_MAX = 1000 };
+
+/* A hash of the id of the group for which a connection has last committed, and loop_now() at that time. */
+struct last_commit {
+    uint64_t group;
+    int64_t at;
+};
+/* Returns true if `r`, an OffsetCommit, comes from a member of the group, or is routine after `last`. A
+ * routine commit becomes the new `last`. */
+bool commit_is_routine(const struct request *r, struct last_commit *last);
+/* Returns what `last` must become after `r`, an OffsetCommit that wasn't routine. */
+struct last_commit last_commit_of(const struct request *r);
 
 /* Records the events for the changes that the request has made, if any. Call it for each request, when the
  * response is complete. */

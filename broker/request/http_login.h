@@ -10,8 +10,8 @@
  *         2. an old password and an expired token are refused at once, despite the cache */
 #pragma once
 #include "broker/node/node.h"
-#include "broker/request/client_log.h"
 #include "broker/request/listener_security.h"
+#include "net/client_log.h"
 #include "net/http/login.h"
 
 struct http_logins {

@@ -7,6 +7,7 @@
 #include "broker/request/audit_backlog.h"
 #include "broker/request/budget.h"
 #include "broker/request/caller.h"
+#include "broker/request/change_events.h"
 #include "broker/request/held_files.h"
 #include "broker/request/listener_security.h"
 #include "broker/request/load_meter.h"
@@ -298,10 +299,9 @@ struct conn {
      * while net.client_load.generation equals load_generation. */
     struct load_counter *load;
     uint64_t load_generation;
-    /* The connection's last OffsetCommit from a client that isn't a member of the group: a hash of the
-     * group's id, and loop_now() at that time. See change_events.h. */
-    uint64_t committed_group;
-    int64_t committed_at;
+    /* The connection's last OffsetCommit from a client that isn't a member of the group: the last that was
+     * allowed, for the audit log, and the last that took effect, for the events. */
+    struct last_commit allowed_commit, effective_commit;
     /* Set while the connection waits to move to another loop; it isn't read meanwhile. */
     struct conn_move *move;
     bool placed; /* the connection's final loop is chosen, so it won't move again */

@@ -3,7 +3,8 @@
  * follows an OffsetCommit there and back. */
 #include "base/check.h"
 #include "broker/api/handlers.h"
-#include "broker/request/client_log.h"
+#include "broker/request/audit.h"
+#include "broker/request/caller.h"
 #include "broker/services/coordinator/calls.h"
 #include "broker/services/transaction/transaction_check.h"
 #include "proto/schema/OffsetCommit.h"
@@ -158,10 +159,13 @@ static void commit_send(struct coordinator_calls *calls, const struct OffsetComm
 void offset_commit(struct request *r)
 {
     const struct OffsetCommitRequest *in = r->in;
-    bool allowed = authorize(r, OP_READ, RES_GROUP, in->group_id);
+    enum err err = E_OK;
 
-    commit_send(commit_calls_new(r, r->out, request_respond), in,
-                allowed ? E_OK : E_GROUP_AUTHORIZATION_FAILED);
+    if (!authorize(r, OP_READ, RES_GROUP, in->group_id))
+        err = E_GROUP_AUTHORIZATION_FAILED;
+    else if (!audit_offset_reset(r))
+        err = E_COORDINATOR_LOAD_IN_PROGRESS; /* clients try again after this error */
+    commit_send(commit_calls_new(r, r->out, request_respond), in, err);
 }
 
 /* ---- TxnOffsetCommit: an OffsetCommit with a producer ---- */

@@ -13,7 +13,7 @@
 #include "broker/api/handlers.h"
 #include "broker/control/controller/control.h"
 #include "broker/control/voters/raft_transport_internal.h"
-#include "broker/request/client_log.h"
+#include "broker/request/caller.h"
 #include "metadata/topic_name.h"
 #include "proto/schema/FetchSnapshot.h"
 #include "proto/schema/Raft.h"
@@ -276,7 +276,7 @@ void raft_message(struct request *r)
     struct inbound_connection *binding = find_inbound_connection(r);
     const bool is_bound_to_peer = binding && !binding->old;
 
-    if (!is_bound_to_peer || !is_cluster_action_authorized(r) ||
+    if (!is_cluster_action_authorized(r) || !is_bound_to_peer ||
         !uuid_eq(binding->directory_id, binding->peer->directory_id)) {
         out->error_code = err_wire(E_CLUSTER_AUTHORIZATION_FAILED);
         request_respond(r);

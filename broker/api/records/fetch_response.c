@@ -2,10 +2,10 @@
 #include "broker/api/records/fetch_tls.h"
 #include "broker/api/records/new_leaders.h"
 #include "broker/events/events.h"
-#include "broker/request/client_log.h"
 #include "broker/request/load.h"
 #include "broker/request/net.h"
 #include "broker/request/net_counts.h"
+#include "net/client_log.h"
 #include "proto/schema/Fetch.h"
 #include <stdio.h>
 

@@ -145,8 +145,8 @@ void init_producer_id(struct request *r)
         respond_with_producer_id(r, E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED, -1);
         return;
     }
-    if (!transactional && !may(r, OP_IDEMPOTENT_WRITE, RES_CLUSTER, CLUSTER_NAME) &&
-        !may_some(r, OP_WRITE, RES_TOPIC)) {
+    if (!transactional && !may_some(r, OP_WRITE, RES_TOPIC) &&
+        !authorize(r, OP_IDEMPOTENT_WRITE, RES_CLUSTER, CLUSTER_NAME)) {
         respond_with_producer_id(r, E_CLUSTER_AUTHORIZATION_FAILED, -1);
         return;
     }

@@ -6,6 +6,7 @@
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
 #include "broker/data/replica/restoring.h"
+#include "broker/request/audit.h"
 #include "broker/services/coordinator/coordinator.h"
 #include "proto/schema/WriteTxnMarkers.h"
 #include <stdlib.h>
@@ -218,8 +219,9 @@ void write_txn_markers(struct request *r)
     const struct WriteTxnMarkersRequest *in = r->in;
     marker_out **results = add_results(r);
     struct scatter *s = scatter_new(r, write_partition_marker, shard_await_remote, respond_with_results);
-    bool allowed = may(r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME) ||
-                   authorize(r, OP_ALTER, RES_CLUSTER, CLUSTER_NAME);
+    const bool allowed = may(r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME)
+                             ? audit_forced_markers(r)
+                             : authorize(r, OP_ALTER, RES_CLUSTER, CLUSTER_NAME);
 
     s->use = FOR_APPENDING;
     if (allowed)

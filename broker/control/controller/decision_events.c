@@ -3,9 +3,9 @@
 #include "base/reason.h"
 #include "base/text/ip.h"
 #include "broker/events/events.h"
-#include "broker/request/client_log.h"
 #include "metadata/kinds/deleted_topics.h"
 #include "metadata/record_text.h"
+#include "net/client_log.h"
 #include <stdio.h>
 
 enum { KEY_MAX = EVENT_TEXT_BYTES };

@@ -5,8 +5,8 @@
 #include "broker/data/storage/kept_logs.h"
 #include "broker/data/storage/store_internal.h"
 #include "broker/node/reports.h"
-#include "broker/request/client_log.h"
 #include "log/dir/reserve.h"
+#include "net/client_log.h"
 
 enum {
     SURVEY_MS = 2000,

@@ -1,7 +1,7 @@
 #include "base/fairness/account.h"
 #include "base/text/text.h"
-#include "broker/request/client_log.h"
 #include "broker/services/group/group_internal.h"
+#include "net/client_log.h"
 
 enum {
     MINUTE_MS = 60000,

@@ -11,10 +11,10 @@
  *            its group. A group that expires keeps its saved offsets.
  *         3. Saved offsets count in their owner's account, and leave room for the owner's other state. */
 #include "base/text/text.h"
-#include "broker/request/client_log.h"
 #include "broker/services/group/group_internal.h"
 #include "broker/services/group/share_hooks.h"
 #include "metadata/kinds/deleted_topics.h"
+#include "net/client_log.h"
 #include "proto/records/SavedOffset.h"
 #include "proto/schema/UndeleteOffsets.h"
 

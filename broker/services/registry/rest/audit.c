@@ -71,6 +71,8 @@ void exchange_audit_call(struct exchange *x)
     add_setting_names(&x->call_arena, in->settings, &text);
     if (in->mode)
         bytes_printf(&text, " mode=%s", registry_mode_name(in->mode));
+    if (x->is_served_trusted)
+        bytes_printf(&text, " for %s", audit_caller_text(&x->call_arena, &x->served));
     if (!is_confirmed)
         bytes_printf(&text, " (unconfirmed)");
     audit_change(&x->caller, arena_str(&x->call_arena, bytes_slice(&text)));

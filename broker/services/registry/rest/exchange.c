@@ -4,6 +4,7 @@
 #include "base/libc.h"
 #include "base/reason.h"
 #include "base/text/ip.h"
+#include "broker/request/audit.h"
 #include "broker/services/registry/rest/rest_internal.h"
 #include "metadata/acl.h"
 #include "metadata/payer.h"
@@ -299,16 +300,23 @@ bool exchange_may_see(const struct exchange *x, struct slice subject)
            (!x->served.principal || caller_may(&x->served, OP_DESCRIBE, RES_TOPIC, topic));
 }
 
+void exchange_audit_unseen(const struct exchange *x, struct slice subject)
+{
+    const struct slice topic = topic_of_subject(subject);
+    const bool may_caller = caller_may(&x->caller, OP_DESCRIBE, RES_TOPIC, topic);
+
+    audit_denial(may_caller && x->is_served_trusted ? &x->served : &x->caller, OP_DESCRIBE, RES_TOPIC, topic);
+}
+
 bool exchange_authorize(struct exchange *x, enum acl_operation right, struct slice subject)
 {
     const struct slice name = subject.p ? topic_of_subject(subject) : CLUSTER_NAME;
     const enum acl_resource type = subject.p ? RES_TOPIC : RES_CLUSTER;
 
-    /* A service and the user whom it serves both need the right. Only the service's check goes to the audit
-     * log, which names only users who have logged in here. */
-    const bool may_served_user = !x->served.principal || caller_may(&x->served, right, type, name);
-
-    if (may_served_user && caller_authorize(&x->caller, right, type, name))
+    /* A service and the user whom it serves both need the right. */
+    if (x->served.principal && !caller_may(&x->served, right, type, name))
+        audit_denial(x->is_served_trusted ? &x->served : &x->caller, right, type, name);
+    else if (caller_authorize(&x->caller, right, type, name))
         return true;
     return exchange_fail(x, SR_FORBIDDEN, "This needs the right %s on the %s %.*s", acl_operation_name(right),
                          subject.p ? "topic" : "cluster", STR(name));
@@ -364,6 +372,20 @@ static bool has_no_context(struct exchange *x)
            exchange_fail(x, SR_INVALID_SUBJECT, "weir has no contexts");
 }
 
+/* Returns the user whom the caller serves. An audit line about that user names the caller behind the route. */
+static struct caller_identity served_identity(struct exchange *x, const struct principal *user,
+                                              const struct addr *peer)
+{
+    struct caller_identity served = x->caller;
+    char name[CLIENT_NAME_MAX];
+
+    served.principal = user;
+    served.peer = peer;
+    served.request_name = arena_printf(&x->http->arena, "%s, through %s", x->caller.request_name,
+                                       client_name_text(name, x->caller.principal->name));
+    return served;
+}
+
 /* Reads the header in which a service, such as KSQL, names the user whom it serves (metadata/payer.h). The
  * service doesn't wait for that user's quota, because the service has other users to serve. */
 static bool read_payer(struct exchange *x)
@@ -384,8 +406,9 @@ static bool read_payer(struct exchange *x)
         return exchange_fail(x, SR_BAD_REQUEST,
                              "The header " PAYER_HEADER " must look like User:NAME;ADDRESS");
     if (host.len > 0)
-        x->served = (struct caller_identity){.net = x->caller.net, .principal = payer, .peer = peer};
+        x->served = served_identity(x, payer, peer);
     if (caller_may_name_payer(&x->caller)) {
+        x->is_served_trusted = host.len > 0;
         x->call.in.user = payer->name;
         x->call.user = map_hash(0, user_or_address(payer->name, peer->ip));
     }

@@ -85,6 +85,8 @@ struct exchange {
     /* If a service sends the request on behalf of a user, this is that user. The request then needs the
      * permissions of both. Otherwise served.principal is NULL. */
     struct caller_identity served;
+    /* The caller may name other users (metadata/payer.h), so the audit log names the served user. */
+    bool is_served_trusted;
     struct registry_call call;
     struct arena call_arena; /* holds only the coordinator's last response */
     struct unpack_job job;
@@ -134,6 +136,8 @@ void exchange_serve(struct http_request *r); /* the handler of every route */
 bool exchange_fail(struct exchange *x, enum registry_status status, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 bool exchange_may_see(const struct exchange *x, struct slice subject);
+/* Writes to the audit log that the request is refused because exchange_may_see() is false for `subject`. */
+void exchange_audit_unseen(const struct exchange *x, struct slice subject);
 /* Returns true if the client has the ACL operation `right` on the subject's topic. With a null subject, the
  * operation is checked on the cluster. */
 bool exchange_authorize(struct exchange *x, enum acl_operation right, struct slice subject);

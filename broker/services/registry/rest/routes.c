@@ -256,6 +256,9 @@ static void on_subjects_of_id(struct exchange *x)
         turn_page(x);
         exchange_call_cached(x, 0, on_subjects_of_id);
     } else {
+        const registry_entry *hidden = exchange_first_result(x);
+
+        exchange_audit_unseen(x, hidden ? hidden->subject : SLICE(""));
         exchange_fail(x, SR_FORBIDDEN,
                       "This needs the right DESCRIBE on the topic of a subject that has the schema");
         exchange_respond(x);

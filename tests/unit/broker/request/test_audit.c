@@ -1,6 +1,8 @@
 /* The audit log, and the limit on lines about clients. */
+#include "base/fairness/account.h"
 #include "broker/api/handlers.h"
 #include "broker/node/node.h"
+#include "broker/request/audit_backlog.h"
 #include "broker/request/caller.h"
 #include "broker/request/net.h"
 #include "proto/field.h"
@@ -8,6 +10,7 @@
 #include "proto/schema/CreateAcls.h"
 #include "proto/schema/DeleteTopics.h"
 #include "tests/unit/broker/support/node_world.h"
+#include "tests/wire/requests.h"
 
 static const struct authorizer refuses = {.super_users = NULL}, allows = {.super_users = "User:ANONYMOUS"};
 
@@ -125,6 +128,34 @@ TEST(audit, covers_every_api_that_changes_something)
             test_fail(__FILE__, __LINE__, "%s isn't logged", api);
         CHECK(h->traits & AUDITED);
     }
+    end(w);
+}
+
+static int16_t commit_error(struct node_world *w, const char *group, const char *member)
+{
+    const struct OffsetCommitResponse *out = node_request(
+        w, 0, 8,
+        WIRE_BUILD(&w->requests[0], OffsetCommit, .group = group, .member = member, .topic = "orders"));
+
+    return out->topics.v[0].partitions.v[0].error_code;
+}
+
+/* No reset of offsets takes effect without its line. While the audit log is behind, the reset is refused, but a
+ * member's commit isn't. */
+TEST(audit, a_reset_of_offsets_needs_room_in_the_log)
+{
+    struct node_world *w = begin(&allows);
+    struct account *user = account_open(w->whole->node->accounts, SLICE("ANONYMOUS"));
+    const int16_t try_again = err_wire(E_COORDINATOR_LOAD_IN_PROGRESS);
+
+    account_charge(user, ACCOUNT_LOG_LINES, AUDIT_USER_LINES_MAX);
+    CHECK_EQ(commit_error(w, "reset", NULL), try_again);
+    CHECK(commit_error(w, "joined", "member") != try_again);
+    CHECK_EQ(logged(w, "OffsetCommit groupId="), 0);
+    account_charge(user, ACCOUNT_LOG_LINES, -AUDIT_USER_LINES_MAX);
+    (void)commit_error(w, "reset", NULL);
+    CHECK_EQ(logged(w, "OffsetCommit groupId=reset"), 1);
+    account_unref(user);
     end(w);
 }
 

@@ -1,12 +1,6 @@
-#include "broker/request/client_log.h"
+#include "net/client_log.h"
 #include "base/text/utf8.h"
-#include "broker/request/internal.h"
 #include <stdio.h>
-
-struct client_log *net_client_log(struct net *net)
-{
-    return &net->log;
-}
 
 void client_log_flush(struct client_log *log)
 {

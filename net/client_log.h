@@ -40,9 +40,6 @@ void client_log_flush(struct client_log *log);
             trace_about((log)->io, TR_##name, ip_, TR_FORMAT_##name, ##__VA_ARGS__);                         \
         }                                                                                                    \
     } while (0)
-#define TRACE_CLIENT(net, ...) TRACE_LIMITED(net_client_log(net), __VA_ARGS__)
-struct net;
-struct client_log *net_client_log(struct net *net);
 
 /* Formats a name that a client has chosen, so that in the log it can't be mistaken for another name or for a
  * part of the line. Unless the name is one plain word, it gets quotes and \xff escapes. A long name is

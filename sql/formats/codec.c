@@ -20,6 +20,7 @@ struct side {
     VECTOR(int) slots;                  /* for each column of `shape`, its index in a row */
     const struct schema *own_schema;    /* for PROTOBUF_NOSR: the schema that is made from the columns */
     int32_t schema_id;                  /* the schema for writing; 0 until it is chosen */
+    int32_t last_read_id;               /* see sql_decoder_schema_id() */
     /* The payload is taken out of Kafka Connect's JSON envelope. That is so unless a column is called
      * `schema` or `payload`, because such a column wants the envelope itself. */
     bool opens_envelopes;
@@ -140,7 +141,7 @@ static bool use_own_schema(struct codec *c, struct side *p, struct sql_coding *c
  * If the registry is unavailable or denies access, the error is retriable: an operator can mend both, so no
  * record may be skipped for that. The exception is a denial while the source's own subject can be read. The
  * record's id then belongs to somebody else's subject, and such a record must not stop the query. */
-static const struct sql_format *use_schema(struct codec *c, const struct side *p, struct schema_frame frame,
+static const struct sql_format *use_schema(struct codec *c, struct side *p, struct schema_frame frame,
                                            struct sql_coding *coding, struct sql_error *e)
 {
     struct sql_schema schema = {0}, reader = {0};
@@ -162,6 +163,7 @@ static const struct sql_format *use_schema(struct codec *c, const struct side *p
     }
     const enum sql_serde_kind kind = sql_serde_for_schema(schema.type);
 
+    p->last_read_id = schema.parsed ? schema.id : 0;
     coding->schema = schema.parsed;
     coding->reader = reader.id == schema.id ? NULL : reader.parsed;
     if (schema_id_is_none(frame.id))
@@ -433,6 +435,11 @@ static bool read_text(struct codec *c, struct side *p, const struct sql_record *
     if (data.p && utf8_ok(data))
         *out = SQL_BYTES_VALUE(SQL_STRING, sql_json_payload(a, data));
     return true;
+}
+
+int32_t sql_decoder_schema_id(const struct sql_decoder *d, enum sql_column_part part)
+{
+    return part == SQL_IN_KEY ? d->codec.key.last_read_id : d->codec.value.last_read_id;
 }
 
 bool sql_decode(struct sql_decoder *d, const struct sql_record *record, struct arena *a,

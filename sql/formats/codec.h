@@ -19,6 +19,8 @@ void sql_decoder_drop(struct sql_decoder *d); /* Frees the decoder. `d` may be N
  * is one. A record without a value is a tombstone, and the columns of its value are NULL. */
 bool sql_decode(struct sql_decoder *d, const struct sql_record *record, struct arena *a,
                 struct sql_value *row, bool *is_tombstone, struct sql_error *e);
+/* Returns the id of the registry's schema with which the decoder has last read a key or a value, or 0. */
+int32_t sql_decoder_schema_id(const struct sql_decoder *d, enum sql_column_part part);
 
 /* Sets *out to the record's key. If a header names the key's schema, *out gets that schema's id in front, as
  * in Confluent's usual framing. So a key compares the same after its producer has moved the schema id into a

@@ -6,6 +6,7 @@
 #include "base/containers/map.h"
 #include "base/system/threads.h"
 #include "base/text/text.h"
+#include "sql/common/registry.h"
 #include "sql/common/state_dir.h"
 #include "sql/once/follower.h"
 #include <dirent.h>
@@ -212,6 +213,27 @@ static bool wait_until_fresh(struct once_query *q, struct once_copy *c)
     return !c->has_ended;
 }
 
+/* Returns the ids of the copy's foreign schemas, in `a`. The caller holds the copy's lock. */
+static struct once_schema_ids list_foreign_schemas(const struct once_copy *c, struct arena *a)
+{
+    struct once_schema_ids ids = {0};
+
+    each_value (id, c->file.contents.foreign_schemas)
+        *vector_add(a, &ids) = id;
+    return ids;
+}
+
+/* Checks that the query's user may see all these schemas (follower.h, invariant 4). */
+static bool check_schemas(struct once_query *q, struct once_schema_ids ids, struct sql_error *e)
+{
+    struct sql_schema schema;
+
+    each_value (id, ids)
+        if (!sql_registry_by_id(q->o->cluster, id, &schema, e))
+            return false;
+    return true;
+}
+
 struct once_copy *once_copy_acquire(struct once_query *q, const struct sql_source *source,
                                     struct once_losses *losses)
 {
@@ -224,18 +246,22 @@ struct once_copy *once_copy_acquire(struct once_query *q, const struct sql_sourc
     struct once_copy *c = e.message[0] ? NULL : use_copy(cache, source, bytes_slice(&q->packed), &e);
     pthread_mutex_unlock(&cache->lock);
 
-    const bool is_usable = c && wait_until_fresh(q, c);
-
-    if (c) {
+    if (c && wait_until_fresh(q, c)) {
         pthread_mutex_lock(&c->lock);
-        if (is_usable)
-            *losses = c->file.contents.losses;
-        else if (c->file.database.has_failed)
+        const struct once_losses copied = c->file.contents.losses;
+        const struct once_schema_ids foreign = list_foreign_schemas(c, q->arena);
+        pthread_mutex_unlock(&c->lock);
+
+        if (check_schemas(q, foreign, &e)) {
+            *losses = copied;
+            return c;
+        }
+    } else if (c) {
+        pthread_mutex_lock(&c->lock);
+        if (c->file.database.has_failed)
             sql_fail(&e, "its file has failed: %s", sqlite3_errstr(c->file.database.code));
         pthread_mutex_unlock(&c->lock);
     }
-    if (is_usable)
-        return c;
     if (e.message[0])
         give_notice(q, "the server can't keep a copy of %s, so it reads the whole topic: %s", source->name,
                     e.message);
@@ -268,8 +294,11 @@ struct slice once_copy_next(struct once_copy *c, struct once_step *s, struct sli
 {
     struct once_database *d = &c->file.database;
     struct slice packed = SLICE_NULL;
+    struct sql_error e;
 
     pthread_mutex_lock(&c->lock);
+    const struct once_schema_ids foreign = list_foreign_schemas(c, &s->values);
+
     if (c->file.contents.is_whole) {
         sqlite3_stmt *rows = c->file.latest.rows;
 
@@ -288,7 +317,11 @@ struct slice once_copy_next(struct once_copy *c, struct once_step *s, struct sli
     if (!c->file.contents.is_whole || d->has_failed)
         fail_lost_copy(s->query, c);
     pthread_mutex_unlock(&c->lock);
-    return packed;
+    /* A record with a foreign schema may have arrived since the query began. */
+    if (check_schemas(s->query, foreign, &e))
+        return packed;
+    once_database_fail(&s->query->database, &e);
+    return SLICE_NULL;
 }
 
 /* ---- the catalog ---- */

@@ -3,8 +3,8 @@
  *
  *   t0        the table of latest.c
  *   identity  one row: the version, the release of weir and the source, with blanks between them
- *   contents  one row of JSON: {"boot":…, "topicId":…, "read":[[start, next offset]], "whole":…, "time":…,
- *             "skipped":[count, the first], "incomplete":[count, the first]}
+ *   contents  one row of JSON: {"boot":…, "topicId":…, "read":[[start, next offset]], "foreignSchemas":[ids],
+ *             "whole":…, "time":…, "skipped":[count, the first], "incomplete":[count, the first]}
  *
  * "boot" is null in a file that was closed. A new file is filled without a journal, and gets the row of
  * `contents` only afterwards. */
@@ -129,6 +129,10 @@ static void put_contents(struct once_copy_file *f, const char *boot_id)
         json_close(&j, ']');
     }
     json_close(&j, ']');
+    json_open(&j, "foreignSchemas", '[');
+    each_value (schema_id, c->foreign_schemas)
+        json_int(&j, NULL, schema_id);
+    json_close(&j, ']');
     json_bool(&j, "whole", c->is_whole);
     json_int(&j, "time", c->time_ms);
     save_misfits(&j, "skipped", &c->losses.skipped);
@@ -149,6 +153,7 @@ static bool parse_contents(struct once_copy_file *f, const struct doc *saved)
 {
     struct once_contents *c = &f->contents;
     const char *boot_id = doc_str(doc_get(saved, "boot"));
+    const struct doc *schemas = doc_get(saved, "foreignSchemas");
     const struct doc *pair;
 
     for (int i = 0; (pair = doc_at(doc_get(saved, "read"), i)); i++) {
@@ -159,6 +164,8 @@ static bool parse_contents(struct once_copy_file *f, const struct doc *saved)
             !doc_int(doc_at(pair, 1), r->start, INT64_MAX, &r->end))
             return false;
     }
+    for (int i = 0; i < doc_length(schemas); i++)
+        *vector_add(f->heap, &c->foreign_schemas) = (int32_t)doc_int_or_zero(doc_at(schemas, i));
     c->is_whole = doc_is(doc_get(saved, "whole"), DOC_TRUE);
 
     const bool is_well_formed = uuid_parse(doc_string(doc_get(saved, "topicId")), &c->topic_id) &&
@@ -168,7 +175,7 @@ static bool parse_contents(struct once_copy_file *f, const struct doc *saved)
     const bool was_closed = !boot_id;
     const bool is_same_boot = boot_id && boot_id[0] && strcmp(boot_id, f->boot_id) == 0;
 
-    return is_well_formed && (was_closed || is_same_boot);
+    return is_well_formed && schemas && (was_closed || is_same_boot);
 }
 
 /* Loads f->contents. Returns false if the file is new or unusable, or was made for another declaration or
@@ -215,6 +222,7 @@ static void discard_file(struct once_copy_file *f)
 
     once_database_close(&f->database);
     vector_drop(f->heap, &f->contents.read);
+    vector_drop(f->heap, &f->contents.foreign_schemas);
     f->contents = (struct once_contents){0};
     f->is_saved = false;
     if (f->path && snprintf(log, sizeof(log), "%s-wal", f->path) < (int)sizeof(log)) {
@@ -288,5 +296,6 @@ void once_copy_file_close(struct once_copy_file *f)
         discard_file(f);
     once_database_close(&f->database);
     vector_drop(f->heap, &f->contents.read);
+    vector_drop(f->heap, &f->contents.foreign_schemas);
     f->contents.is_whole = false;
 }

@@ -16,6 +16,10 @@
 #include "sql/once/step.h"
 #include "sql/once/topic.h"
 
+struct once_schema_ids {
+    VECTOR(int32_t);
+};
+
 /* Says which records of the topic a table's copy has read. All zero means that the copy has no rows. */
 struct once_contents {
     struct uuid topic_id;
@@ -26,6 +30,9 @@ struct once_contents {
      * time at which the copy was begun. */
     int64_t time_ms;
     struct once_losses losses;
+    /* The ids of the schemas that records have named, but that aren't in the topic's own subjects. The right
+     * to read the topic doesn't include the right to see those schemas. */
+    struct once_schema_ids foreign_schemas;
 };
 
 struct once_copy_file {

@@ -5,6 +5,8 @@
 #include "sql/once/follower.h"
 #include "base/check.h"
 #include "sql/common/disk.h"
+#include "sql/common/registry.h"
+#include "sql/formats/format.h"
 #include "sql/once/cache.h"
 
 enum {
@@ -28,6 +30,7 @@ struct follower {
     struct sql_decoder *decoder;
     struct sql_value *row;
     struct bytes key, packed;
+    struct once_schema_ids own_schemas; /* that were found in the topic's subjects */
 
     /* The topic's ranges of offsets at the last check, and the time at which that check began. */
     struct once_ranges checked;
@@ -186,6 +189,36 @@ static enum step check_topic(struct follower *f)
     return adopt_ranges(f, &now) ? GO_ON : FAILED;
 }
 
+static bool has_id(const struct once_schema_ids *ids, int32_t id)
+{
+    each_value (listed, *ids)
+        if (listed == id)
+            return true;
+    return false;
+}
+
+/* Notes the schema of the last record's key or value as foreign, unless the registry confirms that the
+ * topic's own subject has the schema (invariant 4). */
+static void note_schema(struct follower *f, enum sql_column_part part)
+{
+    struct once_copy *c = f->copy;
+    const int32_t id = sql_decoder_schema_id(f->decoder, part);
+    struct sql_error ignored;
+    bool is_own = false;
+
+    if (id == 0 || has_id(&f->own_schemas, id) || has_id(&f->contents->foreign_schemas, id))
+        return;
+    const char *subject = sql_part_subject(&f->scratch, c->source, part);
+
+    if (sql_registry_has(c->cluster, subject, id, &is_own, &ignored) && is_own) {
+        *vector_add(c->file.heap, &f->own_schemas) = id;
+        return;
+    }
+    pthread_mutex_lock(&c->lock);
+    *vector_add(c->file.heap, &f->contents->foreign_schemas) = id;
+    pthread_mutex_unlock(&c->lock);
+}
+
 /* Stores a record's row or tombstone in the copy. A record that doesn't fit is only counted. Decoding happens
  * outside the lock, which queries wait for. */
 static bool apply_record(struct follower *f, const struct sql_record *record)
@@ -196,6 +229,8 @@ static bool apply_record(struct follower *f, const struct sql_record *record)
 
     if (decoded == ONCE_FAILED)
         return false;
+    note_schema(f, SQL_IN_KEY);
+    note_schema(f, SQL_IN_VALUE);
     f->packed.len = 0;
     for (int i = 0; decoded == ONCE_ROW && i < c->source->columns.n + ONCE_COPIED_PSEUDO_COLUMNS; i++)
         sql_value_pack(&f->packed, &f->row[i]);
@@ -363,6 +398,7 @@ void *once_follow_topic(void *copy)
     sql_decoder_drop(f.decoder);
     heap_free(heap, f.row);
     heap_free(heap, is_used);
+    vector_drop(heap, &f.own_schemas);
     bytes_drop(&f.key);
     bytes_drop(&f.packed);
     arena_drop(&f.scratch);

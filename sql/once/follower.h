@@ -6,7 +6,10 @@
  *    partition has become shorter, and compaction can't have removed a tombstone that the copy hasn't read.
  *    Otherwise the copy is built again.
  * 3. The thread waits for an unavailable cluster, and keeps the rows meanwhile. Any other error ends the
- *    copy. */
+ *    copy.
+ * 4. All users share a copy, so the thread decodes with the server's rights. Before the copy shows anything of
+ *    a record, the record's schemas are in the topic's own subjects, or else in `foreign_schemas`. A query gets
+ *    nothing from the copy unless its user may see all foreign schemas. */
 #pragma once
 #include "sql/once/copy_file.h"
 #include <pthread.h>

@@ -182,9 +182,9 @@ struct sql_worker *sql_worker_start(struct sql_workplace *place, const struct sq
                              .is_paused = query->is_paused};
     arena_init(&w->arena, place->heap, SIZE_MAX);
     w->definition = sql_definition_copy(&w->arena, query->definition);
-    /* The identity has no host, so the query keeps the server's rights in the registry. That is safe: the
-     * query's columns are fixed, so it shows nothing of the schemas that it reads. */
-    sql_cluster_work_for(w->cluster, (struct sql_identity){.principal = w->definition->creator});
+    /* A record can name any schema, so the query must see only the schemas that its creator may see. */
+    sql_cluster_work_for(w->cluster,
+                         (struct sql_identity){w->definition->creator, w->definition->creator_host});
     each_value (feeder, *feeders)
         *vector_add(&w->arena, &w->feeders) = sql_definition_copy(&w->arena, feeder);
 

@@ -235,13 +235,16 @@ bool sql_registry_has(struct sql_cluster *c, const char *subject, int32_t id, bo
 
     if (!begin_turn(c, &t, e))
         return false;
-    const char *path = id ? arena_printf(t.arena, "/schemas/ids/%d/subjects", id)
-                          : registry_path(t.arena, "/subjects/", subject, "/versions");
+    const char *path =
+        id ? arena_printf(t.arena, "/schemas/ids/%d/subjects%s", id, subject ? "" : "?deleted=true")
+           : registry_path(t.arena, "/subjects/", subject, "/versions");
     const bool ok =
         WITH_FAILOVER(t.client, list = registry_send(t.client, t.arena, "GET", path, NULL, DOC_ARRAY)) ||
         t.client->status == 404;
 
-    *exists = list && !(subject && id);
+    /* The registry lists only the subjects that the user may see. For the user, an id without such a subject
+     * doesn't exist. */
+    *exists = doc_length(list) > 0 && !(subject && id);
     for (int i = 0; subject && id && i < doc_length(list); i++)
         *exists |= slice_is(doc_string(doc_at(list, i)), subject);
     return end_turn(&t, ok, "can't ask the registry for the schema", e);

@@ -2,6 +2,7 @@
  *
  * A one-time result is held back until it fills a piece. So a short one keeps its connection, and has the
  * status of its error. */
+#include "base/text/utf8.h"
 #include "sql/server/rest.h"
 #include "sql/syntax/parse.h"
 #include "sql/types/calendar.h"
@@ -174,8 +175,11 @@ static void on_notice(struct sql_output *o, const char *text)
 {
     struct response *r = container_of(o, struct response, output);
 
-    if (r->notices.len < NOTICES_MAX)
-        bytes_printf(&r->notices, "%s%s", r->notices.len > 0 ? "\n" : "", text);
+    if (r->notices.len >= NOTICES_MAX)
+        return;
+    if (r->notices.len > 0)
+        bytes_add(&r->notices, "\n", 1);
+    utf8_escape(&r->notices, SLICE(text), ""); /* a name in the text must not begin a further notice */
 }
 
 /* Treats a hint as a notice, but drops it after the header of a layout without envelopes. There finish()

@@ -45,6 +45,8 @@ static enum sql_rest_code code_of(const struct sql_error *e, bool has_statement)
 struct sql_rest_error sql_rest_describe_error(struct sql_job *job, struct sql_error *e, struct slice text)
 {
     sql_job_explain_error(job, e);
+    if (e->is_denied)
+        sql_job_audit_denial(job, e->message);
     return (struct sql_rest_error){.code = code_of(e, text.p != NULL),
                                    .message = message_with_place(&job->arena, e, text),
                                    .statement = text.p ? sql_rest_statement_text(&job->arena, text) : NULL};

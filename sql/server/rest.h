@@ -29,7 +29,7 @@ struct sql_rest_error {
     struct slice entities; /* the JSON results of the statements before the failed one, separated by commas */
 };
 /* Turns a statement's error into a REST error, with the line and column in `text` if they are known. `text`
- * may be null. */
+ * may be null. A denial also goes to the audit log. */
 struct sql_rest_error sql_rest_describe_error(struct sql_job *job, struct sql_error *e, struct slice text);
 void sql_rest_write_error(struct json *j, const char *name, struct sql_rest_error error);
 /* Makes the error the HTTP response to the job's request. Always returns false. */

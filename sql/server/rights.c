@@ -101,6 +101,25 @@ bool sql_rights_have_acls(struct sql_rights *r)
     return has_acls;
 }
 
+static bool names_user(const struct snapshot *s, struct slice user)
+{
+    struct image_records all = image_records(s->image);
+    struct meta_record record;
+
+    while (image_records_next(&all, &record))
+        if (record.type == RECORD_ACL && slice_eq(principal_split(record.acl.principal).name, user))
+            return true;
+    return principal_is_listed(s->super_users, &(struct principal){.type = SLICE("User"), .name = user});
+}
+
+bool sql_rights_name_user(struct sql_rights *r, struct slice user)
+{
+    pthread_mutex_lock(&r->lock);
+    const bool is_named = r->current.image && names_user(&r->current, user);
+    pthread_mutex_unlock(&r->lock);
+    return is_named;
+}
+
 /* ---- the service's own topics ---- */
 
 /* Returns a name that stands for all topics with the prefix. The name ends with a NUL, so only ACLs for a

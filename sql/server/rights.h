@@ -37,3 +37,5 @@ bool sql_rights_check(struct sql_rights *r, struct sql_identity who, enum sql_ri
                       int64_t now_ms, struct sql_error *e);
 bool sql_rights_are_known(struct sql_rights *r, int64_t now_ms, struct sql_error *e);
 bool sql_rights_have_acls(struct sql_rights *r); /* Returns false if the cluster has no authorizer. */
+/* Returns true if super.users, or an ACL for a topic or the cluster, names this user. */
+bool sql_rights_name_user(struct sql_rights *r, struct slice user);

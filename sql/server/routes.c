@@ -3,6 +3,7 @@
 #include "base/text/ip.h"
 #include "base/text/text.h"
 #include "base/version.h"
+#include "sql/server/audit.h"
 #include "sql/server/commands.h"
 #include "sql/server/rest.h"
 #include "sql/statements/settings.h"
@@ -38,6 +39,10 @@ static void respond_error(struct http_request *r, int code, const char *message)
 
 static void respond_text(struct http_request *r, int status, const char *text)
 {
+    const struct sql_routes *routes = r->arg;
+
+    if (status == 401)
+        sql_audit_failed_login(routes->shared.refusals, routes->shared.rights, r);
     respond_error(r, status * 100, text);
 }
 

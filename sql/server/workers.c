@@ -7,6 +7,7 @@
 #include "base/text/ip.h"
 #include "net/http/queue.h"
 #include "sql/common/disk.h"
+#include "sql/server/audit.h"
 #include <inttypes.h>
 #include <pthread.h>
 #include <time.h>
@@ -78,6 +79,7 @@ struct job {
     struct bytes *body_to;   /* the loop appends to it while the worker waits for the body */
     bool has_output;         /* as given to sql_job_take_body() */
     const char *id_to_close; /* the loop clears it if there is such a job */
+    const char *denial;      /* the reason that the loop writes to the audit log */
 };
 
 /* ---- the end of a job, on the loop ---- */
@@ -383,6 +385,14 @@ static void on_close_query(struct msg *msg)
     wake_worker(w);
 }
 
+static void on_denial(struct msg *msg)
+{
+    struct worker *w = container_of(msg, struct worker, msg);
+
+    sql_audit_denial(w->all->shared->refusals, &w->job->caller, w->job->denial);
+    wake_worker(w);
+}
+
 /* Sends the rest of the response after the handler has returned. The worker becomes idle, or is woken without
  * a job, which ends it. */
 static void on_job_done(struct msg *msg)
@@ -453,7 +463,21 @@ static bool check_caller(struct sql_caller *caller, enum sql_right right, const 
         return false;
     if (right == SQL_RIGHT_READ)
         *vector_add(a, &j->read_topics) = arena_str(a, SLICE(topic));
+    sql_audit_right(j->all->io, caller, right, topic);
     return true;
+}
+
+static void on_catalog_changed(struct sql_caller *caller, const struct sql_edits *edits, bool is_confirmed)
+{
+    sql_audit_edits(container_of(caller, struct job, caller)->all->io, caller, edits, is_confirmed);
+}
+
+void sql_job_audit_denial(struct sql_job *job, const char *reason)
+{
+    struct job *j = container_of(job, struct job, public);
+
+    j->denial = reason;
+    call_loop(j->worker, on_denial);
 }
 
 /* Waits for a long turn, unless the job has one or is endless. */
@@ -730,7 +754,10 @@ void sql_workers_admit(struct sql_workers *all, struct http_request *r, const ch
     arena_init(&j->public.arena, heap, SIZE_MAX);
     ip_text(r->peer.ip, j->host);
     j->public.principal = arena_str(&j->public.arena, SLICE(principal));
-    j->caller = (struct sql_caller){.principal = j->public.principal, .host = j->host, .check = check_caller};
+    j->caller = (struct sql_caller){.principal = j->public.principal,
+                                    .host = j->host,
+                                    .check = check_caller,
+                                    .on_change = on_catalog_changed};
     r->state = j;
     r->on_end = on_request_ended;
     *turn = (struct http_turn){.request = r, .begin = begin_turn};

@@ -35,6 +35,7 @@ struct sql_shared {
     struct sql_options engine;
     struct sql_rights *rights;
     struct sql_commands *commands;
+    struct client_log *refusals; /* limits the lines about refusals; only the server's loop may use it */
     bool has_logins;
     /* The time limit for a request, except one that never ends by itself, such as a push query; 0 for no
      * limit. */
@@ -84,6 +85,8 @@ bool sql_job_is_client_behind(const struct sql_job *job);
  * SQL_SHORT_MS moves to the queue for long requests, which may fail too. */
 bool sql_job_allow_statement(struct sql_job *job, const struct sql_statement *statement, struct sql_error *e);
 bool sql_job_has_right(struct sql_job *job, enum sql_right right, const char *topic, struct sql_error *e);
+/* Writes to the audit log (audit.h) that the request has failed for lack of a right. */
+void sql_job_audit_denial(struct sql_job *job, const char *reason);
 /* For a route with HTTP_STREAMED, sql_job_take_body() appends to `to` what has arrived of the request's body.
  * If nothing has arrived, it waits for up to this time. With `has_output`, it waits only while the client is
  * behind in reading the response. It returns false when the body has ended. */

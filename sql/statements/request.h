@@ -52,6 +52,9 @@ struct sql_caller {
     /* Checks the user's permission before a topic is sampled, read, listed, written, created or deleted. A
      * refusal sets e->is_denied. */
     bool (*check)(struct sql_caller *c, enum sql_right right, const char *topic, struct sql_error *e);
+    /* Is called after the user's statement has changed the catalog. Without `is_confirmed`, the write has
+     * failed, but may have taken effect. May be NULL. */
+    void (*on_change)(struct sql_caller *c, const struct sql_edits *edits, bool is_confirmed);
 };
 
 /* The rows of an INSERT as JSON objects, whose members name the columns. */

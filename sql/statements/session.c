@@ -191,6 +191,8 @@ bool sql_commit(struct sql_run *r, const char *message)
 
     const enum sql_commit result = sql_catalog_commit(session->catalog, &r->edits, r->e);
 
+    if (result != SQL_COMMIT_CONFLICT && session->caller && session->caller->on_change)
+        session->caller->on_change(session->caller, &r->edits, result == SQL_COMMIT_DONE);
     if (result == SQL_COMMIT_CONFLICT) {
         sql_fail(r->e, "others are changing the catalog all the time; try again");
         r->e->retriable = r->must_retry = true;

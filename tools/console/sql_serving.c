@@ -9,6 +9,7 @@
 #include "metadata/acl.h"
 #include "metadata/image.h"
 #include "net/client/client_security.h"
+#include "net/client_log.h"
 #include "net/key_file.h"
 #include "proto/schema/DescribeAcls.h"
 #include "proto/schema/DescribeConfigs.h"
@@ -29,6 +30,7 @@ struct server {
     struct tool *tool;
     const struct sql_server_options *options;
     struct sql_routes routes;
+    struct client_log refusals;
     struct addr at;
     struct tls_context *tls;
     struct properties tls_settings;
@@ -213,11 +215,17 @@ static void start_listening(struct msg *msg)
     wake_main_thread(msg);
 }
 
+static void flush_refusals(struct msg *msg)
+{
+    client_log_flush(&container_of(msg, struct server, msg)->refusals);
+    wake_main_thread(msg);
+}
+
 static void stop_serving(struct msg *msg)
 {
     struct server *s = container_of(msg, struct server, msg);
     struct call_group *parts =
-        call_group_new(s->tool->heap, s->tool->net, call_begin(s->tool->net, msg, wake_main_thread));
+        call_group_new(s->tool->heap, s->tool->net, call_begin(s->tool->net, msg, flush_refusals));
 
     http_stop(s->http, call_group_add(parts, NULL));
     sql_workers_stop(s->routes.workers, call_group_add(parts, NULL));
@@ -347,6 +355,8 @@ static void serve(struct server *s)
     const struct sql_server_options *o = s->options;
     struct sql_shared *shared = &s->routes.shared;
 
+    s->refusals = (struct client_log){.io = t->io, .loop = t->net};
+    shared->refusals = &s->refusals;
     shared->commands = sql_commands_new(shared->heap);
     if (!s->routes.is_headless)
         shared->engine.table_cache = sql_table_cache_new(

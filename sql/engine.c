@@ -179,7 +179,7 @@ const struct sql_statement *sql_engine_parse(struct sql_engine *engine, struct a
     if (s)
         return s;
     if (!sql_session_refresh(session, &failure)) {
-        sql_fail_at(e, e->place, "%s\nThe types of CREATE TYPE are unknown: %s", e->message, failure.message);
+        sql_fail_at(e, e->place, "%s. The types of CREATE TYPE are unknown: %s", e->message, failure.message);
         e->interrupted = failure.interrupted;
         return NULL;
     }

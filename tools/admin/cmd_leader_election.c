@@ -130,7 +130,7 @@ static void leaders_elect(struct tool *t, const struct election *s)
     if (o.not_needed.len)
         rows_printf(r, "Valid replica already elected for partitions %.*s\n", STR(o.not_needed));
     if (o.failures) {
-        rows_printf(r, "%.*s", STR(o.failed));
+        bytes_printf(rows_text_buffer(r), "%.*s", STR(o.failed));
         tool_fail(t, "%d replica(s) could not be elected", o.failures);
     }
     bytes_drop(&o.elected);

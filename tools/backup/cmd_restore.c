@@ -8,6 +8,7 @@
 #include "tools/backup/target.h"
 #include "tools/backup/threads.h"
 #include "tools/cli/commands.h"
+#include "tools/cli/message.h"
 #include "tools/cli/screen.h"
 #include "tools/client/session.h"
 
@@ -360,15 +361,15 @@ static void report_error(struct restore_command *c, enum err err)
 {
     const char *why = restore_why(c->restore);
     const bool can_continue = c->step && err != E_INVALID_REQUEST;
-    const char *advice = can_continue ? "\nThe same command continues the restore." : "";
     const char *about_partial_points = NULL;
 
     if (object_is_lost(err) && c->is_choosing)
         about_partial_points = mention_partial_points(c);
+    message_fail_lines(c->t, SLICE(why));
     if (about_partial_points)
-        tool_fail(c->t, "%s\n%s%s", why, about_partial_points, advice);
-    else
-        tool_fail(c->t, "%s%s", why, advice);
+        tool_warn(c->t, "%s", about_partial_points);
+    if (can_continue)
+        tool_warn(c->t, "The same command continues the restore.");
 }
 
 /* Returns true if `err` is E_OK. An error is printed and ends the command, unless the command will start over

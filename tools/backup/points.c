@@ -3,6 +3,7 @@
 #include "base/text/units.h"
 #include "bucket/format/snapshot.h"
 #include "bucket/store/jobs.h"
+#include "tools/cli/message.h"
 #include "tools/cli/moment.h"
 #include "tools/cli/screen.h"
 
@@ -385,8 +386,8 @@ static void ask_for_point(struct backup_source *s, const struct candidates *all,
     if (all->n == 1)
         tool_fail(t,
                   "%s only in partial restore points, which may lack records and parts of transactions. The "
-                  "newest is:%s",
-                  topic ? arena_printf(&t->arena, "%s is", topic) : "the cluster is", lines);
+                  "newest is:",
+                  topic ? arena_printf(&t->arena, "%s is", topic) : "the cluster is");
     else if (newest->lineage == oldest->lineage)
         tool_fail(t,
                   "%s was deleted and created again. --point %u has the topic that existed until %s, and "
@@ -397,8 +398,10 @@ static void ask_for_point(struct backup_source *s, const struct candidates *all,
         tool_fail(t,
                   "%s has several lineages of restore points, because the cluster began anew with the same "
                   "id, or its metadata went "
-                  "back in time. Choose one:%s",
-                  bucket_url(s->call.bucket), lines);
+                  "back in time. Choose one:",
+                  bucket_url(s->call.bucket));
+    if (all->n == 1 || newest->lineage != oldest->lineage)
+        message_warn_lines(t, SLICE(lines));
 }
 
 bool backup_find_point_to_restore(struct backup_source *s, const struct folder_points *points,

@@ -4,6 +4,7 @@
 #include "base/text/text.h"
 #include "tools/backup/points.h"
 #include "tools/backup/threads.h"
+#include "tools/cli/message.h"
 #include "tools/cli/screen.h"
 #include "tools/metadata/point.h"
 #include "tools/node/storage.h"
@@ -154,7 +155,8 @@ static void ask_for_cluster(struct backup_source *s, const struct folders *f)
         const char *time = points.n ? backup_time_text(f->arena, points.v[points.n - 1].stamp.ms) : "none";
         lines = arena_printf(f->arena, "%s\n  --cluster-id=%s   last restore point: %s", lines, id, time);
     }
-    tool_usage(s->t, "the bucket has several clusters; choose one:%s", lines);
+    tool_usage(s->t, "the bucket has several clusters; choose one:");
+    message_warn_lines(s->t, SLICE(lines));
 }
 
 /* Removes the clusters from `f` that a restore into the cluster `target` hardly means. Those are the clusters

@@ -1,5 +1,6 @@
 #include "tools/cli/rows.h"
 #include "base/check.h"
+#include "tools/cli/message.h"
 #include <inttypes.h>
 #include <limits.h>
 #include <stdarg.h>
@@ -69,7 +70,7 @@ static const char *placeholder_expand(const struct rows *r, const char *p, struc
     if (!text.p && *option == '|')
         text = slice_of(option + 1, (size_t)(end - option - 1));
     if (text.len)
-        bytes_add(out, text.p, text.len);
+        message_add_name(out, text);
     const long width = *option == ':' ? strtol(option + 1, NULL, 10) : 0;
     for (long filled = (long)text.len; filled < width; filled++)
         bytes_add(out, " ", 1);
@@ -355,6 +356,6 @@ void rows_printf(struct rows *r, const char *fmt, ...)
     va_list args;
 
     va_start(args, fmt);
-    bytes_vprintf(rows_text_buffer(r), fmt, args);
+    message_vprintf(rows_text_buffer(r), fmt, args);
     va_end(args);
 }

@@ -119,7 +119,7 @@ bool screen_confirm(struct tool *t, enum confirm confirm, const char *fmt, ...)
         row_begin(&t->rows, NULL);
         row_bool(&t->rows, "dryRun", true);
         row_end(&t->rows);
-        rows_printf(&t->rows, "%s\nNothing was changed, because of --dry-run.\n", text);
+        bytes_printf(rows_text_buffer(&t->rows), "%s\nNothing was changed, because of --dry-run.\n", text);
         t->ended = true;
         return false;
     }

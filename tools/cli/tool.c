@@ -11,6 +11,7 @@
 #include "tools/cli/commands.h"
 #include "tools/cli/connect_advice.h"
 #include "tools/cli/empty_pipe.h"
+#include "tools/cli/message.h"
 #include "tools/cli/profile.h"
 #include "tools/cli/settings.h"
 #include <fcntl.h>
@@ -40,45 +41,50 @@ static void write_escaped(struct tool *t, int fd, struct slice text)
     bytes_drop(&safe);
 }
 
-enum { MESSAGE_BYTES_MAX = 4096 };
-
-static void write_to_stderr(struct tool *t, const char *before, const char *text)
+__attribute__((format(printf, 3, 0))) static void write_to_stderr(struct tool *t, const char *before,
+                                                                  const char *fmt, va_list args)
 {
-    struct bytes line;
+    enum { MESSAGE_BYTES_MAX = 4096 };
+    struct bytes line = {.heap = t->heap};
 
     tool_flush(t); /* keeps stdout and stderr in order */
-    bytes_init(&line, t->heap);
-    bytes_printf(&line, "%s%s\n", before, text);
+    bytes_printf(&line, "%s", before);
+    message_vprintf(&line, fmt, args);
+    line.len = min(line.len, (size_t)MESSAGE_BYTES_MAX);
+    bytes_add(&line, "\n", 1);
     write_escaped(t, 2, bytes_slice(&line));
     bytes_drop(&line);
 }
 
 void tool_fail(struct tool *t, const char *fmt, ...)
 {
-    char text[MESSAGE_BYTES_MAX];
+    va_list args;
 
-    FORMAT_ARGUMENTS(text, fmt);
-    write_to_stderr(t, "weir: ", text);
+    va_start(args, fmt);
+    write_to_stderr(t, "weir: ", fmt, args);
+    va_end(args);
     t->exit = EXIT_FAILED;
     t->ended = true;
 }
 
 void tool_usage(struct tool *t, const char *fmt, ...)
 {
-    char text[MESSAGE_BYTES_MAX];
+    va_list args;
 
-    FORMAT_ARGUMENTS(text, fmt);
-    write_to_stderr(t, "weir: ", text);
+    va_start(args, fmt);
+    write_to_stderr(t, "weir: ", fmt, args);
+    va_end(args);
     t->exit = EXIT_USAGE;
     t->ended = true;
 }
 
 void tool_warn(struct tool *t, const char *fmt, ...)
 {
-    char text[MESSAGE_BYTES_MAX];
+    va_list args;
 
-    FORMAT_ARGUMENTS(text, fmt);
-    write_to_stderr(t, "", text);
+    va_start(args, fmt);
+    write_to_stderr(t, "", fmt, args);
+    va_end(args);
 }
 
 void tool_flush(struct tool *t)

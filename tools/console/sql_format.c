@@ -289,7 +289,7 @@ void sql_format_error(struct bytes *out, const struct sql_error *e, struct slice
     } else if (line > 1) {
         bytes_printf(out, "line %d: ", line);
     }
-    utf8_escape(out, SLICE(e->message), "\n");
+    utf8_escape(out, SLICE(e->message), "");
     bytes_add(out, "\n", 1);
     if (!has_place)
         return;

@@ -337,11 +337,12 @@ static void print_findings(struct run *run)
 
         if (f->outcome != SCRUB_LOST || is_same_loss(lost, f))
             continue;
-        rows_printf(
-            r, "%s    weir scrub --topic %.*s --partition %d --skip %lld-%lld%s\n",
-            lost ? "" : "To give up the lost records, so that consumers and new replicas pass over them:\n",
-            STR(f->topic), f->partition, (long long)f->first_offset, (long long)f->last_offset,
-            tool_connection_flags(run->t, &run->t->arena));
+        if (!lost)
+            rows_printf(r,
+                        "To give up the lost records, so that consumers and new replicas pass over them:\n");
+        rows_printf(r, "    weir scrub --topic %.*s --partition %d --skip %lld-%lld%s\n", STR(f->topic),
+                    f->partition, (long long)f->first_offset, (long long)f->last_offset,
+                    tool_connection_flags(run->t, &run->t->arena));
         lost = f;
     }
 }

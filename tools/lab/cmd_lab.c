@@ -370,7 +370,7 @@ void cmd_lab_log(struct tool *t)
         row_str(&t->rows, "state", states[node->state]);
         row_str(&t->rows, "log", log);
         row_print(&t->rows, "The log of node {node} ({state}):\n");
-        rows_printf(&t->rows, "%s", log);
+        bytes_printf(rows_text_buffer(&t->rows), "%s", log);
         row_end(&t->rows);
     }
     rows_end(&t->rows);

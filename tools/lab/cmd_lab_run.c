@@ -9,6 +9,7 @@
  * or of the test's whole process group. */
 #include "base/check.h"
 #include "tools/cli/commands.h"
+#include "tools/cli/message.h"
 #include "tools/lab/lab.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -178,7 +179,8 @@ void cmd_lab_run(struct tool *t)
         wait_for_line_or_end(STDIN_FILENO);
     } else {
         each (node, lab)
-            tool_warn(t, "The log of node %d:\n%s", node->id, lab_log_tail(&lab, node, LAB_LOG_LINES));
+            message_warn_lines(t, SLICE(arena_printf(&t->arena, "The log of node %d:\n%s", node->id,
+                                                     lab_log_tail(&lab, node, LAB_LOG_LINES))));
     }
     close(cleaner.pipe);
     (void)process_wait(cleaner.pid);

@@ -85,19 +85,19 @@ static void print_features_and_nodes(struct tool *t, const struct image *i)
     const struct image_broker *b;
     const struct image_controller *r;
 
-    bytes_printf(&t->out, "%s\n", meta_image_position(i, &t->arena));
+    rows_printf(&t->rows, "%s\n", meta_image_position(i, &t->arena));
     while ((f = image_features_next(&features)))
-        bytes_printf(&t->out, "feature %.*s: %d\n", STR(f->name), f->level);
+        rows_printf(&t->rows, "feature %.*s: %d\n", STR(f->name), f->level);
     if (i->next_producer_id)
-        bytes_printf(&t->out, "next producer id: %" PRId64 "\n", i->next_producer_id);
+        rows_printf(&t->rows, "next producer id: %" PRId64 "\n", i->next_producer_id);
     while ((b = image_brokers_next(&brokers))) {
-        bytes_printf(&t->out, "broker %d: ", b->reg.id);
+        rows_printf(&t->rows, "broker %d: ", b->reg.id);
         meta_text_broker(b, &t->out);
-        bytes_printf(&t->out, "\n");
+        rows_printf(&t->rows, "\n");
     }
     while ((r = image_controllers_next(&controllers)))
-        bytes_printf(&t->out, "controller %d: %s\n", r->reg.id,
-                     meta_endpoints_text(r->reg.endpoints, r->reg.n_endpoints, &t->arena));
+        rows_printf(&t->rows, "controller %d: %s\n", r->reg.id,
+                    meta_endpoints_text(r->reg.endpoints, r->reg.n_endpoints, &t->arena));
 }
 
 /* Ends a line, and names the owner on it. The owner is left out if it equals `implied`, which is the owner of
@@ -107,8 +107,8 @@ static void print_owner(struct tool *t, struct slice owner, struct slice implied
     struct slice name = owner.len ? owner : SLICE("unknown");
 
     if (!slice_eq(owner, implied))
-        bytes_printf(&t->out, "  owner %.*s", STR(name));
-    bytes_printf(&t->out, "\n");
+        rows_printf(&t->rows, "  owner %.*s", STR(name));
+    rows_printf(&t->rows, "\n");
 }
 
 static void print_topic_text(struct tool *t, const struct image *i, const struct image_topic *topic)
@@ -120,14 +120,14 @@ static void print_topic_text(struct tool *t, const struct image *i, const struct
     char id[UUID_TEXT_LEN + 1];
 
     uuid_text(topic->id, id);
-    bytes_printf(&t->out, "topic %.*s: id %s, %u partitions", STR(topic->name), id, topic->partitions.count);
+    rows_printf(&t->rows, "topic %.*s: id %s, %u partitions", STR(topic->name), id, topic->partitions.count);
     print_owner(t, topic->owner, SLICE_NULL);
     while ((c = image_configs_next(&configs))) {
-        bytes_printf(&t->out, "  %.*s=%.*s", STR(c->name), STR(meta_config_value(c)));
+        rows_printf(&t->rows, "  %.*s=%.*s", STR(c->name), STR(meta_config_value(c)));
         print_owner(t, c->owner, topic->owner);
     }
     for (; (p = image_partitions_next(&w)); tool_flush_if_full(t)) {
-        bytes_printf(&t->out, "  %d: ", partition_index(p));
+        rows_printf(&t->rows, "  %d: ", partition_index(p));
         meta_text_partition(i, p, &t->out);
         print_owner(t, partition_owner(p), topic->owner);
     }
@@ -141,10 +141,10 @@ static void print_acls_and_quotas(struct tool *t, const struct image *i)
     const struct image_quota *q;
 
     for (; (a = image_acls_next(&acls)); tool_flush_if_full(t))
-        bytes_printf(&t->out, "acl: %s\n", meta_acl_text(&a->acl, &t->arena));
+        rows_printf(&t->rows, "acl: %s\n", meta_acl_text(&a->acl, &t->arena));
     for (; (q = image_quotas_next(&quotas)); tool_flush_if_full(t))
-        bytes_printf(&t->out, "quota of %s: %.*s=%g\n", meta_quota_entity_text(&q->quota, &t->arena),
-                     STR(q->quota.name), q->quota.value);
+        rows_printf(&t->rows, "quota of %s: %.*s=%g\n", meta_quota_entity_text(&q->quota, &t->arena),
+                    STR(q->quota.name), q->quota.value);
 }
 
 static void print_image_text(struct tool *t, const struct image *i, const char *topic)
@@ -161,9 +161,9 @@ static void print_image_text(struct tool *t, const struct image *i, const char *
             print_topic_text(t, i, listed);
     for (; !topic && (c = image_configs_next(&configs)); tool_flush_if_full(t))
         if (c->type != CONFIG_TOPIC) {
-            bytes_printf(&t->out, "config of %s: %.*s=%.*s",
-                         meta_resource_text(c->type, c->resource, &t->arena), STR(c->name),
-                         STR(meta_config_value(c)));
+            rows_printf(&t->rows, "config of %s: %.*s=%.*s",
+                        meta_resource_text(c->type, c->resource, &t->arena), STR(c->name),
+                        STR(meta_config_value(c)));
             print_owner(t, c->owner, SLICE_NULL);
         }
     if (!topic)

@@ -61,11 +61,12 @@ static void print_result(struct tool *t, const struct recovery *r, bool done)
 
 static void print_log_summary(struct tool *t, const struct recovery *r, const char *dir, int32_t node)
 {
-    rows_printf(&t->rows, "%s/__cluster_metadata-0 has offsets %" PRId64 " to %" PRId64 " and %s.\n", dir,
-                r->log_start, r->end - 1,
-                r->has_wrong_stamps ? "is damaged, or was written with another cluster.id.\nThe recovery "
-                                      "makes it this cluster's metadata as it is"
-                                    : "is intact");
+    bytes_printf(rows_text_buffer(&t->rows),
+                 "%s/__cluster_metadata-0 has offsets %" PRId64 " to %" PRId64 " and %s.\n", dir,
+                 r->log_start, r->end - 1,
+                 r->has_wrong_stamps ? "is damaged, or was written with another cluster.id.\nThe recovery "
+                                       "makes it this cluster's metadata as it is"
+                                     : "is intact");
     rows_printf(&t->rows, "Voters: %s.\n", voters_text(t, &r->voters));
     if (!r->votes)
         rows_printf(&t->rows,
@@ -95,14 +96,14 @@ static void print_next_steps(struct tool *t, const struct config *c, const struc
                 "metadata.\n",
                 node, r->epoch);
     if (nodes_join_by_themselves)
-        rows_printf(&t->rows,
-                    "  2. Leave the settings of all nodes as they are.\n"
-                    "  3. Start this node, and check the cluster: weir status.\n"
-                    "  4. Start the other former voters with empty disks. They become voters again by "
-                    "themselves.\n%s",
-                    config_bool(c, C_secure) && !*config_str(c, C_cluster_pods)
-                        ? "     Before that, copy authority.pem from this node's data directory to theirs.\n"
-                        : "");
+        bytes_printf(rows_text_buffer(&t->rows),
+                     "  2. Leave the settings of all nodes as they are.\n"
+                     "  3. Start this node, and check the cluster: weir status.\n"
+                     "  4. Start the other former voters with empty disks. They become voters again by "
+                     "themselves.\n%s",
+                     config_bool(c, C_secure) && !*config_str(c, C_cluster_pods)
+                         ? "     Before that, copy authority.pem from this node's data directory to theirs.\n"
+                         : "");
     else
         rows_printf(
             &t->rows,

@@ -104,7 +104,8 @@ void cmd_migrate_check(struct tool *t)
         verdict = "The check is incomplete: what is UNCHECKED may hide a blocker.";
         t->exit = EXIT_UNCHECKED;
     }
-    rows_printf(&t->rows, "%s", o.n ? "\n" : "");
+    if (o.n)
+        rows_printf(&t->rows, "\n");
     screen_print_wrapped(t, verdict);
     screen_print_wrapped(t, asks_cluster
                                 ? "Also run `weir migrate check --config server.properties` on each machine."

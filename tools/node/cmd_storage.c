@@ -4,6 +4,7 @@
 #include "metadata/features.h"
 #include "quorum/quorum.h"
 #include "tools/cli/commands.h"
+#include "tools/cli/message.h"
 #include "tools/cli/settings.h"
 #include "tools/node/storage.h"
 #include <stdlib.h>
@@ -38,7 +39,7 @@ struct config *storage_load_node_config(struct tool *t, const struct node_source
     while (why.len && why.p[why.len - 1] == '\n')
         why.len--;
     if (err && why.len)
-        tool_fail(t, "%.*s", STR(why));
+        message_fail_lines(t, bytes_slice(&why));
     else if (err)
         tool_fail(t, "%s can't be read: %s", node->path, err_text(err));
     bytes_drop(&why);

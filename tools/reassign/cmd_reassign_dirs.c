@@ -159,7 +159,9 @@ bool dirs_cancel_moves(struct tool *t, const struct view *view, const struct ass
     if (active)
         return moves_start_all(t, v, active);
     /* Kafka's tool prints no newline here */
-    rows_printf(&t->rows, "None of the specified partition moves are active.%s", t->as_script ? "" : "\n");
+    rows_printf(&t->rows, "None of the specified partition moves are active.");
+    if (!t->as_script)
+        rows_printf(&t->rows, "\n");
     return true;
 }
 

@@ -3,6 +3,7 @@
 #include "base/time.h"
 #include "cluster/balancer_status.h"
 #include "proto/schema/AlterPartitionReassignments.h"
+#include "tools/cli/message.h"
 #include "tools/cli/screen.h"
 #include <inttypes.h>
 
@@ -184,8 +185,9 @@ static bool alter_reassignments(struct tool *t, const struct assignments *target
                 bytes_printf(&failed, "\n%.*s-%d: %s", STR(response->name), p->partition_index,
                              tool_error_text(t, p->error_code, p->error_message));
     if (failures)
-        tool_fail(t, "%d of %d partitions %s:%.*s", failures, target->n,
-                  cancel ? "can't be cancelled" : "can't be moved", STR(failed));
+        tool_fail(t, "%d of %d partitions %s:", failures, target->n,
+                  cancel ? "can't be cancelled" : "can't be moved");
+    message_warn_lines(t, bytes_slice(&failed));
     bytes_drop(&failed);
     return failures == 0;
 }

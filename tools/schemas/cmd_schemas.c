@@ -223,7 +223,7 @@ static bool show_schema(struct registry_client *r)
     show_contract_part(t, "ruleSet", v.rules);
     const struct slice text = schema_text_indent(&t->arena, v.text);
     row_text(&t->rows, "schema", text);
-    rows_printf(&t->rows, "%.*s\n", STR(text));
+    bytes_printf(rows_text_buffer(&t->rows), "%.*s\n", STR(text));
     row_end(&t->rows);
     return true;
 }

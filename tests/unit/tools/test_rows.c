@@ -102,3 +102,18 @@ TEST(rows, streamed_output_has_one_line_per_item)
                  "{\"size\":0,\"names\":[\"a\",\"b\"]}\n{\"size\":1,\"names\":[\"a\",\"b\"]}\n");
     check_output(stream_rows, ROWS_PLAIN, names, 2, "0 B: a b\n1 B: a b\n");
 }
+
+static void odd_name_rows(struct rows *r, const struct layout *layout, int n)
+{
+    row_begin(r, NULL);
+    row_str(r, "group", "a\nb");
+    row_print(r, "{group}\n");
+    row_end(r);
+    rows_printf(r, "\n%s has %d\n%s\n", "c\n", n, "\nd");
+}
+
+/* Only a template or a format ends a line, so a name can't forge one. */
+TEST(rows, a_line_feed_in_a_name_is_escaped)
+{
+    check_output(odd_name_rows, ROWS_PLAIN, (struct layout){0}, 2, "a\\u000ab\n\nc\\u000a has 2\n\\u000ad\n");
+}

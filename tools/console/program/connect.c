@@ -131,7 +131,7 @@ const char *console_connect_failure(struct console *c)
     if (best.problem != CONNECT_LOGIN_FAILED || !has_faulty_scram(c))
         return advice;
     return arena_printf(&c->arena,
-                        "%s\nweir: if that server is Kafka 4, the password may be right: it refuses all "
+                        "%s. If that server is Kafka 4, the password may be right: it refuses all "
                         "SCRAM logins of librdkafka before 2.6.1, and this command uses %s. Use Kafka's own "
                         "command, or another sasl.mechanism",
                         advice, rd_kafka_version_str());

@@ -78,7 +78,7 @@ void console_warn(const char *from, const char *text)
     struct bytes safe;
 
     bytes_init(&safe, heap);
-    utf8_escape(&safe, SLICE(text), "\n\t");
+    utf8_escape(&safe, SLICE(text), "\t");
     bytes_add(&safe, "", 1);
     fprintf(stderr, "%s: %s\n", from, (char *)safe.p);
     bytes_drop(&safe);

@@ -118,8 +118,9 @@ static bool find_schema(struct console *c, struct encoder *e)
         return true;
     }
     if (!e->schema)
-        console_fail(c, "the subject %s can't be read: %s%s", subject, r->why,
-                     is_optional ? "\nweir: --raw writes the lines as they are" : "");
+        console_fail(c, "the subject %s can't be read: %s", subject, r->why);
+    if (!e->schema && is_optional)
+        console_warn("weir", "--raw writes the lines as they are");
     return e->schema;
 }
 

@@ -18,7 +18,7 @@
 #include <limits.h>
 #include <stdio.h>
 
-#define IDENTITY_PREFIX "1 " WEIR_VERSION_TEXT " "
+#define IDENTITY_PREFIX "2 " WEIR_VERSION_TEXT " "
 
 enum {
     PAGE_BYTES = 4096,
@@ -175,7 +175,7 @@ static bool parse_contents(struct once_copy_file *f, const struct doc *saved)
     const bool was_closed = !boot_id;
     const bool is_same_boot = boot_id && boot_id[0] && strcmp(boot_id, f->boot_id) == 0;
 
-    return is_well_formed && schemas && (was_closed || is_same_boot);
+    return is_well_formed && (was_closed || is_same_boot);
 }
 
 /* Loads f->contents. Returns false if the file is new or unusable, or was made for another declaration or

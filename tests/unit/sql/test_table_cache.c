@@ -398,10 +398,10 @@ TEST_EACH(sql_table_cache, continues_a_file_that_was_left_open, has_rebooted)
     sqlite3_stmt *select = once_prepare(&d, "SELECT i.text || c.text FROM identity i, contents c");
 
     CHECK(once_fetch(&d, select));
-    CHECK_STR((const char *)sqlite3_column_text(select, 0),
-              "1 " WEIR_VERSION_TEXT
-              " {}{\"boot\":null,\"topicId\":\"AAAAAAAAAAAAAAAAAAAAAA\",\"read\":[[3,7]],"
-              "\"whole\":false,\"time\":0,\"skipped\":[0,\"\"],\"incomplete\":[0,\"\"]}");
+    CHECK_STR(
+        (const char *)sqlite3_column_text(select, 0),
+        "2 " WEIR_VERSION_TEXT " {}{\"boot\":null,\"topicId\":\"AAAAAAAAAAAAAAAAAAAAAA\",\"read\":[[3,7]],"
+        "\"foreignSchemas\":[],\"whole\":false,\"time\":0,\"skipped\":[0,\"\"],\"incomplete\":[0,\"\"]}");
     once_database_close(&d);
     heap_drop(f.heap);
 }

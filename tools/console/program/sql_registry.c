@@ -235,9 +235,9 @@ bool sql_registry_has(struct sql_cluster *c, const char *subject, int32_t id, bo
 
     if (!begin_turn(c, &t, e))
         return false;
-    const char *path =
-        id ? arena_printf(t.arena, "/schemas/ids/%d/subjects%s", id, subject ? "" : "?deleted=true")
-           : registry_path(t.arena, "/subjects/", subject, "/versions");
+    const char *query = subject ? "" : "?deleted=true"; /* an id outlives the deletion of its versions */
+    const char *path = id ? arena_printf(t.arena, "/schemas/ids/%d/subjects%s", id, query)
+                          : registry_path(t.arena, "/subjects/", subject, "/versions");
     const bool ok =
         WITH_FAILOVER(t.client, list = registry_send(t.client, t.arena, "GET", path, NULL, DOC_ARRAY)) ||
         t.client->status == 404;

@@ -590,13 +590,14 @@ static bool may_come_next(const struct repair *r, const struct batch_view *v)
 
 /* ---- finding the next batch. Each take_*() function advances r->offset if it can ---- */
 
-/* Reads `len` bytes of one of the log's own files into r->batch. Returns false if they can't all be read. */
-static bool read_bytes(struct repair *r, struct file *file, int64_t at, size_t len)
+/* Reads `len` bytes of `file`, the .log file of the log's own segment `s`, into r->batch. Returns false if they
+ * can't all be read. */
+static bool read_bytes(struct repair *r, struct segment *s, struct file *file, int64_t at, size_t len)
 {
     size_t got = 0;
 
     r->batch.len = 0;
-    return !file_read(file, at, bytes_more(&r->batch, len), len, &got) && got == len;
+    return !cold_read(s, SEGMENT_LOG, file, at, bytes_more(&r->batch, len), len, &got) && got == len;
 }
 
 /* For REPAIR_MATCH: writes the old segment's next batch, if that batch is good. If the new segment is going
@@ -611,12 +612,13 @@ static enum err take_own_by_position(struct repair *r)
 
     if (at >= old->size || segment_file(old, SEGMENT_LOG, &file))
         return E_OK;
-    if (!read_bytes(r, file, at, BATCH_HEAD) || batch_head(bytes_slice(&r->batch), &v))
+    if (!read_bytes(r, old, file, at, BATCH_HEAD) || batch_head(bytes_slice(&r->batch), &v))
         return E_OK;
     /* No CRC covers the length, so a wrong one must not exhaust the memory. */
     if ((int64_t)v.len > old->size - at || (int64_t)v.len > io_memory_max(old->log->env->io) / 4)
         return E_OK;
-    if (!read_bytes(r, file, at, v.len) || batch_view(bytes_slice(&r->batch), &v) || !may_come_next(r, &v))
+    if (!read_bytes(r, old, file, at, v.len) || batch_view(bytes_slice(&r->batch), &v) ||
+        !may_come_next(r, &v))
         return E_OK;
     return write_batch(r, &v);
 }
@@ -651,8 +653,9 @@ static enum err take_own_by_offset(struct repair *r)
     }
     r->offset = max(range.base_offset, r->offset);
 
-    const bool is_good = read_bytes(r, range.file, range.at, range.len) &&
-                         !batch_view(bytes_slice(&r->batch), &v) && may_come_next(r, &v);
+    const bool is_good =
+        read_bytes(r, log_segment_at(view, range.base_offset), range.file, range.at, range.len) &&
+        !batch_view(bytes_slice(&r->batch), &v) && may_come_next(r, &v);
     log_range_drop(&range);
     if (is_good)
         return write_batch(r, &v);

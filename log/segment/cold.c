@@ -1,15 +1,11 @@
 #include "log/segment/cold.h"
 #include "base/check.h"
-#include "base/whole_file.h"
+#include "log/damage/damage.h"
+#include "log/damage/sectors.h"
 #include "log/log_internal.h"
 
 /* How much a read that has met cold bytes asks for: see ask_for_range(). */
 enum { LOG_AHEAD = 256 << 10, INDEX_WINDOW = 4 << 20 };
-enum {
-    SECTOR = 4096,
-    BAD_SECTORS_MAX = 8, /* in one read; each may take the disk seconds */
-    UNREADABLE = 0xa5    /* fills a bad sector; not 0, which records often have, so that the CRC fails */
-};
 
 void cold_begin(struct log *log)
 {
@@ -48,18 +44,20 @@ bool cold_is_active(const struct segment *s)
 
 /* Sets cold->needed to a range around the `len` cold bytes at the position `at` of `file`, and returns
  * E_COLD. The range has more than is missing, so that the read's next try gets far. */
-static enum err ask_for_range(struct cold *cold, enum segment_file kind, struct file *file, int64_t at,
+static enum err ask_for_range(struct segment *s, enum segment_file kind, struct file *file, int64_t at,
                               size_t len)
 {
+    struct cold *cold = &s->log->env->cold;
     int64_t from, end, size;
     const enum err err = file_size(file, &size);
 
     if (err)
         return err;
     if (kind == SEGMENT_LOG) {
-        /* A walk over batches begins anew at each try, so it gets at least as much again as it has read. */
+        /* A walk over batches begins anew at each try, so it gets at least as much again as it has read.
+         * The range ends before known damage, which may be a bad sector. */
         from = at;
-        end = at + LOG_AHEAD + (int64_t)cold->peeked;
+        end = min(at + LOG_AHEAD + (int64_t)cold->peeked, damage_next(s, at));
     } else {
         /* A search in an index jumps about, so it gets the whole neighbourhood, which is usually the whole
          * file. */
@@ -71,59 +69,12 @@ static enum err ask_for_range(struct cold *cold, enum segment_file kind, struct 
     return E_COLD;
 }
 
-/* ---- bad sectors ---- */
+/* ---- reads ---- */
 
-/* True if the disk itself, and not the page cache, can supply another file of the log. That tells a few bad
- * sectors from a disk that has failed. */
-static bool does_disk_work(const struct log *log)
-{
-    char *dir = log_path(log);
-    char *path = path_join(log->env->heap, dir, METADATA_FILE);
-    struct file *file;
-    uint8_t byte;
-    size_t got;
-    enum err err = file_open(log->env->io, path, 0, &file);
-
-    if (!err) {
-        err = file_inspect(file, INSPECT_DISK, 0, &byte, 1, &got);
-        file_unref(file);
-    }
-    heap_free(log->env->heap, path);
-    heap_free(log->env->heap, dir);
-    return !err;
-}
-
-/* Reads like file_read(), but one sector at a time, and fills each unreadable sector with UNREADABLE. It
- * bypasses the page cache, where one bad sector makes a whole large folio fail. */
-static enum err read_around_bad_sectors(struct file *file, int64_t at, uint8_t *to, size_t len, size_t *got)
-{
-    int64_t size;
-    int n_bad = 0;
-    enum err err = file_size(file, &size);
-
-    for (*got = 0; !err && *got < len && at < size;) {
-        const size_t rest_of_sector = SECTOR - (size_t)(at % SECTOR);
-        size_t piece = min(rest_of_sector, min(len - *got, (size_t)(size - at)));
-        size_t piece_got;
-
-        err = file_inspect(file, INSPECT_DISK, at, to + *got, piece, &piece_got);
-        if (err == E_IO && ++n_bad <= BAD_SECTORS_MAX) {
-            memset(to + *got, UNREADABLE, piece);
-            err = E_OK;
-        } else if (piece_got < piece) { /* the file has been trimmed meanwhile, so end the loop */
-            size = at;
-            piece = piece_got;
-        }
-        at += (int64_t)piece;
-        *got += piece;
-    }
-    return err;
-}
-
-/* Reads for a background task. If the disk works otherwise, bad sectors become damaged batches, and don't
- * take the log directory offline. */
-static enum err read_for_view(struct segment *s, struct file *file, int64_t at, void *to, size_t len,
-                              size_t *got)
+/* Reads on a thread that may wait for the disk. Nothing repairs the metadata log, so its bad sectors stay
+ * errors. */
+static enum err read_waiting(struct segment *s, enum segment_file kind, struct file *file, int64_t at,
+                             void *to, size_t len, size_t *got)
 {
     const enum inspect how = s->log->env->cold.inspect;
     enum err err;
@@ -132,27 +83,52 @@ static enum err read_for_view(struct segment *s, struct file *file, int64_t at, 
         err = file_inspect(file, how, at, to, len, got);
     else
         err = file_read(file, at, to, len, got);
-    if (err == E_IO && does_disk_work(s->log))
-        return read_around_bad_sectors(file, at, to, len, got);
+    if (err == E_IO && !s->log->is_metadata)
+        return sectors_read(s, kind, at, to, len, got);
     return err;
 }
 
-/* ---- reads ---- */
+/* Reads the .log file of a damaged segment from the page cache, one damaged or intact part at a time. The
+ * disk is never asked for a damaged part, because a bad sector there would fail the reads of all intact
+ * batches nearby. A damaged part that isn't in the page cache reads as filler. */
+static enum err peek_around_damage(struct segment *s, struct file *file, int64_t at, uint8_t *to, size_t len,
+                                   size_t *got)
+{
+    for (*got = 0; *got < len && at < s->size;) {
+        const struct damage *damage = damage_at_position(s, at);
+        const int64_t part_end = damage ? damage->end : damage_next(s, at);
+        const size_t piece = min(len - *got, (size_t)(part_end - at));
+        size_t piece_got;
+        const enum err err = file_peek(file, at, to + *got, piece, &piece_got);
+
+        if (err == E_COLD && damage) {
+            memset(to + *got, SECTOR_FILLER, piece);
+            piece_got = piece;
+        } else if (err == E_COLD) {
+            return ask_for_range(s, SEGMENT_LOG, file, at, piece);
+        } else if (err) {
+            return err;
+        }
+        at += (int64_t)piece_got;
+        *got += piece_got;
+        if (piece_got < piece) /* the file has lost its end */
+            break;
+    }
+    return E_OK;
+}
 
 enum err cold_read(struct segment *s, enum segment_file kind, struct file *file, int64_t at, void *to,
                    size_t len, size_t *got)
 {
-    struct cold *cold = &s->log->env->cold;
-
-    cold->peeked += len;
-    if (s->log->state == LOG_VIEW)
-        return read_for_view(s, file, at, to, len, got);
-    if (!cold->active)
-        return file_read(file, at, to, len, got);
+    s->log->env->cold.peeked += len;
+    if (s->log->state == LOG_VIEW || !cold_is_active(s))
+        return read_waiting(s, kind, file, at, to, len, got);
+    if (kind == SEGMENT_LOG && s->damage)
+        return peek_around_damage(s, file, at, to, len, got);
 
     const enum err err = file_peek(file, at, to, len, got);
     if (err == E_COLD)
-        return ask_for_range(cold, kind, file, at, len);
+        return ask_for_range(s, kind, file, at, len);
     return err;
 }
 
@@ -166,7 +142,7 @@ enum err cold_pause(struct segment *s, int64_t at)
     struct file *file;
     enum err err = segment_file(s, SEGMENT_LOG, &file);
 
-    return err ? err : ask_for_range(&s->log->env->cold, SEGMENT_LOG, file, at, 1);
+    return err ? err : ask_for_range(s, SEGMENT_LOG, file, at, 1);
 }
 
 enum err cold_defer_reindex(struct segment *s, enum reindex what)

@@ -36,9 +36,8 @@ enum err cold_end(struct log *log, enum err err, struct log_range *needed);
 void cold_inspect(struct log *view, enum inspect how);
 bool cold_is_active(const struct segment *s);
 /* Like file_read(), but returns E_COLD where a serving loop would have to wait for the disk. `file` is the
- * segment's file of that `kind`. When a background task reads (task.h), a few bad sectors on an otherwise
- * working disk cause no error. They are read as filler bytes, so the caller finds a wrong CRC, and treats the
- * batch as damaged. */
+ * segment's file of that `kind`. A few bad sectors on an otherwise working disk cause no error. They are read
+ * as filler bytes, so the caller finds a wrong CRC, and treats the batch as damaged (damage/sectors.h). */
 enum err cold_read(struct segment *s, enum segment_file kind, struct file *file, int64_t at, void *to,
                    size_t len, size_t *got);
 /* Notes that the read which is under way will need `bytes` more of the segment's .log file. If that read then

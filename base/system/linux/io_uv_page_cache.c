@@ -32,8 +32,8 @@ enum err file_peek(struct file *f, int64_t at, void *to, size_t len, size_t *got
         if (n < 0 && errno == EOPNOTSUPP)
             n = preadv2(f->fd, &iov, 1, at, 0);
     } while (n < 0 && errno == EINTR);
-    if (n < 0)
-        return errno == EAGAIN ? note_missed_peek(f) : err_of_errno(errno);
+    if (n < 0) /* EIO is left to file_warm(), whose caller can examine the disk */
+        return errno == EAGAIN || errno == EIO ? note_missed_peek(f) : err_of_errno(errno);
     *got = (size_t)n;
     if ((size_t)n == len)
         return E_OK;
@@ -89,7 +89,13 @@ enum err file_warm(struct file *f, int64_t at, size_t len)
         return E_OK;
     (void)!readahead(f->fd, at, len); /* only a hint */
     for (size_t done = 0; done < len && got == sizeof(scratch) && !err; done += got)
-        err = file_read(f, at + (int64_t)done, scratch, sizeof(scratch), &got);
+        err = file_read(f, at + (int64_t)done, scratch, min(len - done, sizeof(scratch)), &got);
+    /* The kernel's read-ahead uses large folios, each of which fails as a whole for one bad sector. Without
+     * that read-ahead, and without the failed folios, the sector's neighbours can be read. */
+    if (err == E_IO) {
+        (void)posix_fadvise(f->fd, 0, 0, POSIX_FADV_RANDOM);
+        (void)posix_fadvise(f->fd, 0, 0, POSIX_FADV_DONTNEED);
+    }
     return err;
 }
 

@@ -33,7 +33,7 @@ static enum err read_range(struct read_job *job)
     else if (!err)
         err = file_warm(range->file, range->at, range->len);
     if (err && range->origin->failed)
-        range->origin->failed(range->origin, err);
+        range->origin->failed(range->origin, range, err);
     return err;
 }
 

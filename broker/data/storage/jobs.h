@@ -47,7 +47,7 @@ struct range_origin {
      * already, and only has to be read. */
     enum err (*load)(struct range_origin *origin, const struct log_range *range);
     /* Called if loading or reading a range has failed. May be NULL. */
-    void (*failed)(struct range_origin *origin, enum err err);
+    void (*failed)(struct range_origin *origin, const struct log_range *range, enum err err);
 };
 
 struct read_job {

@@ -34,6 +34,7 @@ struct store_dir {
     uint32_t n_partitions;
     struct pool_queue *queues; /* the directory's job queues, one for each enum dir_work */
     struct range_origin for_requests, for_moves;
+    int n_failed_reads; /* the failed reads that reading.c has examined since the start */
     bool close_failed;
     bool changed; /* true if a log here may have changed since the directory's last checkpoint began */
     struct stale_rows stale_rows;
@@ -99,7 +100,8 @@ struct open_log {
     /* The topic's log settings; NULL if the topic has none of its own, so that store.defaults apply. */
     struct log_config *own_config;
     bool load_failed;
-    bool reindexing; /* true while the thread pool rebuilds an index; reading.c changes it */
+    /* True while the thread pool rebuilds an index, or examines a failed read; reading.c changes it. */
+    bool reindexing;
     /* True if retention waits until other work has given up its exclusive use of the log (jobs.h). */
     bool retention_postponed;
     bool appended; /* true if the log was appended to since the last check of maintenance.c */

@@ -343,15 +343,24 @@ static void read_with_each_call_failing(struct run *r)
         const enum err err = log_read(w->log, 0, &all, &range);
         sim_fail_at(r->sim, 1, 0, SIM_EIO);
         has_failed = sim_file_calls(r->sim, 1) - calls >= nth;
-        CHECK_EQ(err != E_OK, has_failed);
+        CHECK(err ? has_failed : range.base_offset == 0 && range.first_len > 0);
+        CHECK(err || log_damage(w->log)->n == 0);
         log_range_drop(&range);
         world_drop(w);
     }
+
+    struct log_range range;
+    world_remove_manifest(w);
+    CHECK_OK(world_start(w, r->io));
+    sim_disk_break(r->sim, 1, WORLD_DIR);
+    CHECK_EQ(log_read(w->log, 0, &(struct log_limits){.up_to = 1, .checks_header = true}, &range),
+             E_KAFKA_STORAGE_ERROR);
+    world_drop(w);
 }
 
-/* A read from a log without a manifest fails if one of its file calls does. It doesn't repeat that call, which on a dead disk would never
- * end. */
-TEST(kafka_files, a_read_before_the_scan_reports_each_disk_error)
+/* If a file call fails, a read from a log without a manifest either fails, or gets its batches at a second try and records no damage. On a
+ * dead disk the read fails, and doesn't try for ever. */
+TEST(kafka_files, a_read_before_the_scan_ends_after_each_disk_error)
 {
     on_disk_loop(read_with_each_call_failing);
 }

@@ -226,7 +226,7 @@ static enum err check_range(struct range_origin *origin, const struct log_range 
 }
 
 /* May run on any thread. The loop's timer then evicts all blocks of the directory. */
-static void note_damage(struct range_origin *origin, enum err err)
+static void note_damage(struct range_origin *origin, const struct log_range *range, enum err err)
 {
     container_of(origin, struct cache_dir, origin)->is_damaged = true;
 }

@@ -15,7 +15,7 @@ static int64_t tier_start(const struct partition *p)
 /* Tells the cache that the range's block is damaged, so that the block is downloaded again. */
 static void note_in_cache(const struct partition *p, const struct log_range *range)
 {
-    range->origin->failed(range->origin, E_CORRUPT_MESSAGE);
+    range->origin->failed(range->origin, range, E_CORRUPT_MESSAGE);
 }
 
 /* Visits the headers of the range's batches. With E_COLD, *cold gets the range, for the pool to load. */

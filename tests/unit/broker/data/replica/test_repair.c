@@ -174,6 +174,34 @@ static enum err fetch_error(struct cluster *c, int64_t offset)
     return err_of_wire(out->responses.v[0].partitions.v[0].error_code);
 }
 
+/* A bad sector that a consumer's fetch meets is repaired from another replica, and its directory stays online. */
+TEST(replica_repair, a_bad_sector_that_a_consumer_meets_is_repaired)
+{
+    struct cluster c;
+
+    cluster_init(&c, 1, 3);
+    CHECK_OK(sim_file_spoil(c.nodes.sim, 1, SEGMENT, 0, 1));
+    sim_cache_drop(c.nodes.sim, 1, "/data/0");
+    CHECK_EQ(fetch_error(&c, 2), E_KAFKA_STORAGE_ERROR);
+    CHECK(sim_run(c.nodes.sim, are_all_whole, &c, WAIT_MS * NS_PER_MS));
+    CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_log_dir_failed), 0);
+    three_nodes_drop(&c.nodes);
+}
+
+/* A new follower that meets its leader's bad sector gets all batches, and the leader is repaired. */
+TEST(replica_repair, a_bad_sector_that_a_follower_meets_is_repaired)
+{
+    struct cluster c;
+
+    cluster_init(&c, 2, 2);
+    CHECK_OK(sim_file_spoil(c.nodes.sim, 1, SEGMENT, 0, 1));
+    sim_cache_drop(c.nodes.sim, 1, "/data/0");
+    CHECK_EQ(three_nodes_reassign(&c.nodes, 0, (struct ids){(const int32_t[]){1, 2, 3}, 3}), 0);
+    CHECK(sim_run(c.nodes.sim, are_all_whole, &c, WAIT_MS * NS_PER_MS));
+    CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_log_dir_failed), 0);
+    three_nodes_drop(&c.nodes);
+}
+
 /* While a replica that may have the batch is down, a consumer gets an error that it retries. Once all have answered that they lack it, it
  * gets CORRUPT_MESSAGE. */
 TEST(replica_repair, consumers_retry_until_no_replica_can_have_the_batch)

@@ -106,7 +106,7 @@ TEST(reading, a_lent_log_holds_up_no_queue_of_readers)
     node_world_drop(w);
 }
 
-/* If the pool can't read a cold range, the directory goes offline, so that other replicas take over. */
+/* If the pool can read neither a cold range nor the log's other files, the directory goes offline, so that other replicas take over. */
 TEST(reading, a_failed_read_takes_the_directory_offline)
 {
     struct node_world *w = begin_cold(2);
@@ -114,6 +114,7 @@ TEST(reading, a_failed_read_takes_the_directory_offline)
     sim_disk_break(w->sim, 1, "/data/0/t-0");
     CHECK_EQ(node_fetched(node_request(w, 1, 12, node_fetch_in(w, 1, "t", 0, WANTED, 100, 1)))->error_code,
              err_wire(E_KAFKA_STORAGE_ERROR));
+    node_run(w, 100);
     CHECK(store_dir_is_offline(w->whole->node->serving->v[0]->store, 0));
     node_world_drop(w);
 }

@@ -231,6 +231,7 @@ static const char *pursue_goals(struct draft *d, const struct balance_input *in)
 
     for (struct candidate *c = d->candidates; c <= unregistered; c++) {
         c->is_gone = c == unregistered || (!c->is_up && ids_has(in->gone, c->broker->id));
+        c->is_overdue = c->is_gone && ids_has(in->overdue, c->broker->id);
         c->is_held = ids_has(in->held_brokers, c->broker->id);
     }
     const char *outage = find_outage(d, in);
@@ -256,9 +257,9 @@ static const char *pursue_goals(struct draft *d, const struct balance_input *in)
         c->is_usable &= !c->is_held;
     even_out_replicas(d, in->is_under_way);
     even_out_leaders(d, in->leader_rack, in->is_under_way);
-    /* An unknown rack is reported only at rest, so that it doesn't hide what holds up a move. */
+    /* A full or unknown rack is reported only at rest, so that it doesn't hide what holds up a move. */
     if (!d->obstacle && d->moves.n == 0 && d->view->moving == 0)
-        d->obstacle = find_unknown_rack(d, in->leader_rack);
+        d->obstacle = d->full_rack ?: find_unknown_rack(d, in->leader_rack);
     return NULL;
 }
 

@@ -10,7 +10,8 @@
  *    no more steps.
  * 2. A step replaces at most one replica, and may reorder the replicas. So a partition keeps its number of
  *    replicas.
- * 3. No step leaves a partition in fewer racks, or with fewer replicas that are in sync and undamaged.
+ * 3. No step leaves a partition with fewer replicas that are in sync and undamaged. Nor does a step leave it in
+ *    fewer racks, except to replace a replica of an overdue broker whose rack has no room.
  * 4. No step changes a partition that has no leader, is being reassigned, or is being repaired.
  * 5. A broker that is down keeps its replicas, and its position in their order, until the broker is gone or
  *    leaving.
@@ -43,6 +44,7 @@ struct balance_input {
     /* The cluster's state. It must include all partitions, their sizes, and the brokers' statuses. */
     const struct view *view;
     struct ids leaving, gone;
+    struct ids overdue;   /* those of `gone` that have been down for a day */
     struct ids unsettled; /* brokers that have only just started, or are stopping */
     /* Topics that the balancer leaves alone, except that it moves their replicas off brokers that are being
      * emptied or have long been down. Sorted by name. */

@@ -56,7 +56,8 @@ struct candidate {
     bool is_up;     /* the broker is unfenced, and has responded */
     bool is_usable; /* the broker may get replicas and leaderships */
     bool leaves, is_gone;
-    bool is_held; /* an operator has recently moved load off the broker */
+    bool is_overdue; /* the broker is gone for so long that its replicas may move to any rack */
+    bool is_held;    /* an operator has recently moved load off the broker */
     /* True if the broker has long been down, and the other brokers' disks lack the room for some of its
      * replicas. */
     bool is_irreplaceable;
@@ -149,6 +150,8 @@ struct draft {
     bool may_lose_racks;  /* True if a move that empties a broker may leave a partition in fewer racks. */
     int fewer_racks;      /* how many moves have left a partition in fewer racks */
     const char *obstacle; /* A message about the first thing that the planner couldn't do, or NULL. */
+    /* A message about the first partition that could be in one more rack if that rack had room, or NULL. */
+    const char *full_rack;
 };
 
 /* A difference in traffic between two brokers that is too small to matter, in bytes per second. */

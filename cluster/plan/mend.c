@@ -107,31 +107,37 @@ static struct candidate *choose_broker_in_need(const struct draft *d, const stru
     return choose_broker(d, p, at, must_add_rack, limit, true);
 }
 
-/* Returns true if some broker could take the replica, if only that broker's disk were larger. */
-static bool lacks_only_room(const struct draft *d, const struct planned *p, int at, bool must_add_rack)
+/* Returns a broker that could take the replica if only its disks were larger, or NULL. */
+static const struct candidate *find_full_taker(const struct draft *d, const struct planned *p, int at,
+                                               bool must_add_rack)
 {
     for (const struct candidate *c = d->candidates; c < d->candidates + d->n_candidates; c++)
         if (may_take(c, p, at, must_add_rack))
-            return true;
-    return false;
+            return c;
+    return NULL;
 }
 
 static const char *explain_no_room(const struct draft *d, const struct planned *p, int at, bool must_add_rack)
 {
+    const bool is_kept_in_rack = must_add_rack && p->v[at].on->broker->rack.len > 0;
+
     return arena_printf(
         d->a,
         "the replicas of broker %d would fill the other disks%s beyond %d %%, counting a day's growth: "
-        "start that broker, add a broker or a disk, or delete records",
-        p->v[at].seen->broker, must_add_rack && p->v[at].on->broker->rack.len > 0 ? " of its rack" : "",
-        FILL_TO_ALARM);
+        "start that broker, add a broker or a disk, or delete records%s",
+        p->v[at].seen->broker, is_kept_in_rack ? " of its rack" : "", FILL_TO_ALARM,
+        is_kept_in_rack ? "; when the broker has been down for a day, they go to other racks" : "");
 }
 
 void mend_replace_replica(struct draft *d, struct planned *p, int at)
 {
     const bool is_alone_in_rack = planned_adds_rack(p, at, p->v[at].on);
+    /* A second replica in one rack is better than a missing replica. add_rack() moves it back later. */
+    const bool may_lose_rack = d->may_lose_racks || p->v[at].on->is_overdue;
+    const bool must_add_rack = is_alone_in_rack && !may_lose_rack;
     struct candidate *to = choose_broker_in_need(d, p, at, true);
 
-    if (!to && (!is_alone_in_rack || d->may_lose_racks)) {
+    if (!to && !must_add_rack) {
         to = choose_broker_in_need(d, p, at, false);
         d->fewer_racks += to && is_alone_in_rack;
     }
@@ -139,13 +145,13 @@ void mend_replace_replica(struct draft *d, struct planned *p, int at)
         draft_move(d, p, at, to, p->v[at].on->leaves ? BALANCE_LEAVING : BALANCE_GONE);
         return;
     }
-    const bool lacks_room = !is_requested(p, at) && lacks_only_room(d, p, at, is_alone_in_rack);
+    const bool lacks_room = !is_requested(p, at) && find_full_taker(d, p, at, must_add_rack);
 
     p->v[at].on->is_irreplaceable |= lacks_room;
     if (d->obstacle)
         return;
     if (lacks_room)
-        d->obstacle = explain_no_room(d, p, at, is_alone_in_rack);
+        d->obstacle = explain_no_room(d, p, at, must_add_rack);
     else
         d->obstacle = explain_no_broker(d, p, at);
 }
@@ -195,6 +201,20 @@ static bool may_mend(const struct planned *p, int at)
     return p->freedom >= FOR_MENDING && p->v[at].seen && p->v[at].on->is_up && !p->v[at].on->keeps_replicas;
 }
 
+/* Notes for the operator that the replica stays in a shared rack only because another rack has no room. */
+static void note_full_rack(struct draft *d, const struct planned *p, int at)
+{
+    const struct candidate *full = d->full_rack ? NULL : find_full_taker(d, p, at, true);
+
+    if (full)
+        d->full_rack = arena_printf(
+            d->a,
+            "partitions such as " PARTITION_FORMAT
+            " have several replicas in rack %.*s, and one moves to the rack of "
+            "broker %d when that rack has room: start or add a broker there, add a disk, or delete records",
+            PARTITION_ARGS(p), STR(p->v[at].on->broker->rack), full->broker->id);
+}
+
 /* Spreads the partition over one more rack, and returns false if that isn't possible. Of the replicas that
  * share a rack, the replica on the most loaded broker moves. */
 static bool add_rack(struct draft *d, struct planned *p)
@@ -214,6 +234,8 @@ static bool add_rack(struct draft *d, struct planned *p)
 
     if (to)
         draft_move(d, p, at, to, BALANCE_RACKS);
+    else
+        note_full_rack(d, p, at);
     return to != NULL;
 }
 

@@ -46,6 +46,9 @@ struct balancer {
     bool leads, is_stopping;
     struct msg *stopped; /* the part of a stop that waits for the planning in the pool */
     struct broker_watch watch;
+    /* The same brokers, watched since this node's start instead of since its election. Otherwise no broker would
+     * become overdue in a cluster that elects a new controller every day. */
+    struct broker_watch long_watch;
     struct channel *channel; /* NULL before the first round */
     struct pool_queue queue;
     struct round *current; /* the round in progress, or NULL */
@@ -321,10 +324,13 @@ static void begin_planning(struct round *r)
                                     .is_under_way = b->last && b->last->plan.is_under_way};
     each (watched, b->watch) {
         const int32_t id = watched->id;
+        const struct watched_broker *long_watched = &b->long_watch.v[watched - b->watch.v];
 
+        ASSERT(long_watched->id == id);
         *vector_add(&r->arena, &r->input.brokers) =
             (struct round_broker){.id = id,
                                   .phase = watch_phase(watched, settle_ms(c), replace_after_ms, now_ms(b)),
+                                  .is_overdue = watch_is_overdue(long_watched, now_ms(b)),
                                   .dirs = find_response(r, id, API_DescribeLogDirs),
                                   .status = find_response(r, id, API_NodeStatus),
                                   .damaged = health_copy_damaged(b->o.health, id, &r->arena)};
@@ -425,6 +431,8 @@ static bool has_ended_move(const struct balancer *b)
  * urgent. */
 static void look_again(struct balancer *b, bool is_outdated)
 {
+    if (b->image)
+        (void)watch_set_image(&b->long_watch, b->o.node->heap, b->image, now_ms(b));
     if (b->leads && b->image)
         is_outdated |= watch_set_image(&b->watch, b->o.node->heap, b->image, now_ms(b));
     if (b->current && is_outdated)
@@ -534,5 +542,6 @@ void balancer_drop(struct balancer *b)
     if (b->image)
         image_unref(b->image, b->o.free_list);
     watch_clear(&b->watch, b->o.node->heap);
+    watch_clear(&b->long_watch, b->o.node->heap);
     heap_free(b->o.node->heap, b);
 }

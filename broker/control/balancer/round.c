@@ -15,7 +15,7 @@ struct planning {
     struct view view;
     struct holds holds;
     VECTOR(struct slice) pinned, held_topics;
-    VECTOR(int32_t) leaving, gone, unsettled;
+    VECTOR(int32_t) leaving, gone, overdue, unsettled;
     int n_copies;             /* the moves that are copying records now */
     struct own_moves stalled; /* the copying moves whose targets are down */
     struct own_moves patient; /* the other copying moves that aren't urgent, and empty no broker */
@@ -165,6 +165,8 @@ static void classify_broker(struct planning *x, const struct round_broker *b)
         *vector_add(x->work, &x->unsettled) = b->id;
     if (b->phase == PHASE_GONE)
         *vector_add(x->work, &x->gone) = b->id;
+    if (b->phase == PHASE_GONE && b->is_overdue)
+        *vector_add(x->work, &x->overdue) = b->id;
     if (!broker_is_leaving(x->in->image, b->id))
         return;
     *vector_add(x->work, &x->leaving) = b->id;
@@ -343,6 +345,7 @@ static void plan_steps(struct planning *x)
     const struct balance_input in = {.view = &x->view,
                                      .leaving = IDS(x->leaving),
                                      .gone = IDS(x->gone),
+                                     .overdue = IDS(x->overdue),
                                      .unsettled = IDS(x->unsettled),
                                      .pinned = {x->pinned.v, x->pinned.n},
                                      .held_topics = {x->held_topics.v, x->held_topics.n},

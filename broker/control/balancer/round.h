@@ -33,6 +33,7 @@
 struct round_broker {
     int32_t id;
     enum broker_phase phase;
+    bool is_overdue;                            /* see watch_is_overdue() */
     const struct DescribeLogDirsResponse *dirs; /* NULL if the broker hasn't responded */
     const struct NodeStatusResponse *status;    /* NULL if the broker hasn't responded */
     struct listed_replicas damaged;

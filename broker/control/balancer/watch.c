@@ -1,6 +1,9 @@
 #include "broker/control/balancer/watch.h"
 
 enum { POLL_SHARE = 20 }; /* polling takes at most 1/20 of a core */
+/* A replica in another rack is copied twice, over links that may cost money. So the operator first gets a day
+ * to bring the broker back. */
+enum { OVERDUE_MS = 24 * 60 * 60 * 1000 };
 
 void watch_clear(struct broker_watch *w, struct heap *heap)
 {
@@ -61,6 +64,11 @@ enum broker_phase watch_phase(const struct watched_broker *b, int64_t settle_ms,
     if (replace_after_ms >= 0 && down_ms >= replace_after_ms && down_ms >= settle_ms)
         return PHASE_GONE;
     return is_recent ? PHASE_JUST_DOWN : PHASE_DOWN;
+}
+
+bool watch_is_overdue(const struct watched_broker *b, int64_t now_ms)
+{
+    return b->fenced && now_ms - b->fenced_ms >= OVERDUE_MS;
 }
 
 int64_t watch_rest_ms(enum round_urgency urgency, int64_t interval_ms, int64_t planning_ms)

@@ -48,6 +48,10 @@ enum broker_phase {
 enum broker_phase watch_phase(const struct watched_broker *b, int64_t settle_ms, int64_t replace_after_ms,
                               int64_t now_ms);
 
+/* Returns true if the broker has been down for a day. If that broker is gone too, and its rack has no room for
+ * its replicas, the balancer puts them into other racks. */
+bool watch_is_overdue(const struct watched_broker *b, int64_t now_ms);
+
 enum round_urgency {
     ROUND_IDLE,
     ROUND_POLL, /* a replica is being moved, or the balancer waits for something */

@@ -157,7 +157,7 @@ static void take_step(struct world *w, const struct balance_step *s)
     resize(w, p, size);
     for (int i = p->n - 1; i >= 0; i--)
         p->leader = p->v[i].in_sync ? p->v[i].broker : p->leader;
-    CHECK(count_racks(w, p) >= racks);
+    CHECK(count_racks(w, p) >= racks - ids_has(w->in.overdue, s->from));
     if (s->to < 0)
         return;
     w->copies++;
@@ -346,6 +346,60 @@ TEST_EACH(balance, a_dead_broker_fills_no_disk, ZONE_DISKS)
     CHECK_EQ(load_of(w, 0, 0).replicas, row->result);
     CHECK((strstr(obstacle, "would fill the other disks of its rack beyond 84 %") != NULL) ==
           (row->result < 2 * row->replicas));
+    world_drop(w);
+}
+
+static int count_in_fewer_racks(const struct world *w)
+{
+    int n = 0;
+
+    for (const struct view_partition *p = w->partitions; p < w->partitions + w->view.n_partitions; p++)
+        n += count_racks(w, p) < p->n;
+    return n;
+}
+
+/* Returns three zones with two brokers each, whose disks are `percent` full. Broker 1 is gone, and the balancer is at rest. */
+static struct world *lose_one_of_six(int percent)
+{
+    struct world *w = world_new("aabbcc", 100 * GB);
+
+    add(w, 'a', percent, GB, IDS(2, 0, 4));
+    add(w, 'a', percent, GB, IDS(3, 1, 5));
+    w->in.gone = (struct ids){&w->brokers[1].id, 1};
+    stop(w, 1);
+    settle(w);
+    return w;
+}
+
+/* After a day, the replicas for which a dead broker's zone has no room go to other zones, and the operator is told. They return when
+ * the broker does. */
+TEST(balance, a_full_zone_lends_its_replicas_to_other_zones)
+{
+    struct world *w = lose_one_of_six(60);
+
+    CHECK(load_of(w, 1, 0).replicas == 45 && count_in_fewer_racks(w) == 0);
+    CHECK(strstr(next(w).obstacle, "down for a day, they go to other racks"));
+
+    w->in.overdue = w->in.gone;
+    CHECK(strstr(settle(w).obstacle ?: "", "moves to the rack of broker 0 when that rack has room"));
+    CHECK(load_of(w, 1, 0).replicas == 0 && load_of(w, 0, 0).replicas == 84);
+    CHECK_EQ(count_in_fewer_racks(w), 120 - 84);
+
+    w->brokers[1].fenced = false;
+    w->in.gone = w->in.overdue = (struct ids){0};
+    CHECK(!settle(w).obstacle);
+    CHECK_EQ(count_in_fewer_racks(w), 0);
+    world_drop(w);
+}
+
+/* If the other zones have no room for all replicas either, their disks keep room for more than a day. */
+TEST(balance, other_zones_are_not_filled_for_a_dead_broker)
+{
+    struct world *w = lose_one_of_six(72);
+
+    w->in.overdue = w->in.gone;
+    CHECK(strstr(settle(w).obstacle ?: "", "would fill the other disks beyond 84 %"));
+    CHECK(load_of(w, 2, 0).replicas == 75 && load_of(w, 4, 0).replicas == 75);
     world_drop(w);
 }
 

@@ -38,6 +38,25 @@ TEST(balancer_round, a_broker_is_gone_by_the_controllers_own_time)
     cluster_stop(&c);
 }
 
+/* Only a broker that has been down for a whole day is overdue. */
+TEST(balancer_round, a_broker_is_overdue_after_a_day)
+{
+    enum { DAY_MS = 86400000 };
+    struct broker_watch w = {0};
+    struct cluster c;
+
+    cluster_start(&c);
+    cluster_join(&c, 1, NULL);
+    (void)phase_at(&c, &w, 0);
+    CHECK(!watch_is_overdue(&w.v[0], DAY_MS));
+    CHECK(cluster_fence(&c, 1));
+    (void)phase_at(&c, &w, DAY_MS);
+    CHECK(!watch_is_overdue(&w.v[0], 2 * DAY_MS - 1));
+    CHECK(watch_is_overdue(&w.v[0], 2 * DAY_MS));
+    watch_clear(&w, c.w.heap);
+    cluster_stop(&c);
+}
+
 /* After a long outage of several brokers, the first one back doesn't make the others count as gone. */
 TEST(balancer_round, a_shared_outage_does_not_count)
 {

@@ -18,6 +18,8 @@ struct http_tls {
     const char *ciphers_1_2, *ciphers_1_3;
     bool refuses_1_2, refuses_1_3;
     bool accepts_any_host;
+    /* The file that `authorities` was read from, or NULL. A libcurl before 7.77 can use only that file. */
+    const char *authorities_path;
 };
 
 /* A session keeps open connections, and the CA certificates that were loaded for them, for reuse by later

@@ -1,5 +1,7 @@
 /* Implements base/http_client.h with libcurl. The library is loaded at its first use, so a node or command
- * that sends no HTTP request needs neither the package nor its memory. */
+ * that sends no HTTP request needs neither the package nor its memory.
+ *
+ * The portable programs load whichever libcurl the system has. The oldest is 7.61, of Red Hat 8. */
 #include "base/http_client.h"
 #include "base/libc.h"
 #include "base/reason.h"
@@ -20,9 +22,11 @@ enum {
 
 /* clang-format off */
 #define FUNCTIONS(X) \
-    X(global_init) X(slist_append) X(slist_free_all) X(url) X(url_set) X(url_cleanup) \
+    X(global_init) X(slist_append) X(slist_free_all) \
     X(easy_init) X(easy_setopt) X(easy_getinfo) X(easy_strerror) X(easy_cleanup) \
-    X(multi_init) X(multi_add_handle) X(multi_perform) X(multi_poll) X(multi_info_read) X(multi_remove_handle) X(multi_cleanup)
+    X(multi_init) X(multi_add_handle) X(multi_perform) X(multi_wait) X(multi_info_read) X(multi_remove_handle) X(multi_cleanup)
+/* These are NULL with an old libcurl: the URL parser came with 7.62, and curl_multi_poll() with 7.66. */
+#define NEWER_FUNCTIONS(X) X(url) X(url_set) X(url_cleanup) X(multi_poll)
 /* clang-format on */
 
 #define FIELD(name) typeof(curl_##name) *name;
@@ -30,6 +34,7 @@ static struct {
     pthread_once_t once;
     char why[HTTP_WHY_MAX]; /* why the library can't be loaded, or empty if it is loaded */
     FUNCTIONS(FIELD)
+    NEWER_FUNCTIONS(FIELD)
 } lib = {.once = PTHREAD_ONCE_INIT};
 
 static bool fail(char why[HTTP_WHY_MAX], const char *reason)
@@ -46,11 +51,13 @@ static void load_library(void)
                        dlerror());
         return;
     }
-#define FIND(name)                                                                                           \
-    lib.name = (typeof(lib.name))dlsym(so, "curl_" #name);                                                   \
+#define FIND(name) lib.name = (typeof(lib.name))dlsym(so, "curl_" #name);
+#define REQUIRE(name)                                                                                        \
     if (!lib.name)                                                                                           \
         fail(lib.why, "libcurl lacks curl_" #name);
     FUNCTIONS(FIND)
+    NEWER_FUNCTIONS(FIND)
+    FUNCTIONS(REQUIRE)
     if (!lib.why[0] && lib.global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK)
         fail(lib.why, "libcurl can't be initialized");
 }
@@ -65,19 +72,31 @@ static size_t scheme_len(const char *url)
     return 0;
 }
 
+/* Returns true if the URL has a host, and names no user. An old libcurl has no parser to ask, and finds the
+ * URL's other mistakes only when it makes a request. */
+static bool is_valid_url(const char *url)
+{
+    const char *host = url + scheme_len(url);
+    const size_t host_len = strcspn(host, "/");
+
+    if (host == url || host_len == 0)
+        return false;
+    if (!lib.url)
+        return !memchr(host, '@', host_len) && !strpbrk(url, " \t\r\n");
+
+    CURLU *parsed = lib.url();
+    const CURLUcode result = lib.url_set(parsed, CURLUPART_URL, url, CURLU_DISALLOW_USER);
+
+    lib.url_cleanup(parsed);
+    return result == CURLUE_OK;
+}
+
 bool http_check_url(const char *url, char why[HTTP_WHY_MAX])
 {
-    const size_t scheme = scheme_len(url);
-
     ASSERT(pthread_once(&lib.once, load_library) == 0);
     if (lib.why[0])
         return fail(why, lib.why);
-    CURLU *parsed = lib.url();
-    const bool is_valid = scheme && url[scheme] != '/' &&
-                          lib.url_set(parsed, CURLUPART_URL, url, CURLU_DISALLOW_USER) == CURLUE_OK;
-
-    lib.url_cleanup(parsed);
-    if (!is_valid)
+    if (!is_valid_url(url))
         return fail(why, "a URL of a web server must be http://HOST/PATH or https://HOST/PATH");
     return true;
 }
@@ -169,7 +188,12 @@ static void set_tls_options(struct transfer *t, const struct http_tls *tls)
         SET(t, CURLOPT_CAINFO, tls->authorities ? NULL : readable_path_in("SSL_CERT_FILE"));
     if (tls->authorities || getenv("SSL_CERT_DIR"))
         SET(t, CURLOPT_CAPATH, tls->authorities ? NULL : readable_path_in("SSL_CERT_DIR"));
+
+    const bool was_ok = t->result == CURLE_OK;
     set_pem(t, CURLOPT_CAINFO_BLOB, tls->authorities);
+    /* Before 7.77, libcurl takes CA certificates only from a file. */
+    if (was_ok && t->result == CURLE_UNKNOWN_OPTION && tls->authorities_path)
+        t->result = lib.easy_setopt(t->easy, CURLOPT_CAINFO, tls->authorities_path);
     set_pem(t, CURLOPT_SSLCERT_BLOB, tls->certificates);
     set_pem(t, CURLOPT_SSLKEY_BLOB, tls->key);
     if (tls->ciphers_1_2)
@@ -328,6 +352,22 @@ static void set_options(struct transfer *t)
     set_tls_options(t, &call->tls);
 }
 
+/* Waits until the transfer can go on, but at most HTTP_CANCEL_MS. curl_multi_wait() returns at once while the
+ * transfer has no socket, as during a name lookup, so a short sleep keeps the thread from spinning. */
+static CURLMcode await_progress(CURLM *multi)
+{
+    enum { SLEEP_US = 1000 };
+    int n_ready = 0;
+
+    if (lib.multi_poll)
+        return lib.multi_poll(multi, NULL, 0, HTTP_CANCEL_MS, NULL);
+
+    const CURLMcode error = lib.multi_wait(multi, NULL, 0, HTTP_CANCEL_MS, &n_ready);
+    if (n_ready == 0)
+        (void)usleep(SLEEP_US);
+    return error;
+}
+
 /* Runs the transfer until it ends or is canceled. curl_easy_perform() would notice a cancellation only once a
  * second. The session keeps the connections only after a success. */
 static CURLcode perform(struct io *io, struct transfer *t)
@@ -339,7 +379,7 @@ static CURLcode perform(struct io *io, struct transfer *t)
     while (!error && lib.multi_perform(multi, &running) == CURLM_OK && running &&
            !http_is_canceled(t->call)) {
         consume_body(t);
-        error = lib.multi_poll(multi, NULL, 0, HTTP_CANCEL_MS, NULL);
+        error = await_progress(multi);
     }
     const CURLMsg *done = lib.multi_info_read(multi, &left);
     const CURLcode result = done ? done->data.result : CURLE_ABORTED_BY_CALLBACK;

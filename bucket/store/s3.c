@@ -108,6 +108,7 @@ static enum err read_authorities(struct bucket_call *c, const char *path)
     const enum err err = whole_file_read(b->io, path, DOCUMENT_MAX, &pem);
 
     b->s3->http.tls.authorities = pem.len ? arena_str(&b->arena, bytes_slice(&pem)) : "";
+    b->s3->http.tls.authorities_path = arena_str(&b->arena, SLICE(path));
     bytes_drop(&pem);
     if (err || !strstr(b->s3->http.tls.authorities, "CERTIFICATE-----"))
         return bucket_fail(c, E_INVALID_CONFIG, "bucket.ca.location=%s: %s", path,

@@ -158,10 +158,36 @@ jobs:
       - run: docker run --rm -v "$PWD:/files" almalinux:8 sh -c 'dnf install -y /files/packages/*.rpm && weir lab run'
       - run: podman run --rm "oci-archive:$(echo weir-*-image-*.tar)" weir lab run
 
+  # Tries a real bucket, if the repository has a key for one. The key should be good for nothing but that bucket.
+  bucket:
+    needs: portable
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    env:
+      HAS_KEY: ${{ secrets.BUCKET_SECRET_KEY != '' }}
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v8
+        with:
+          name: untested-linux-amd64
+          path: build
+      - if: env.HAS_KEY == 'true'
+        env:
+          AWS_ACCESS_KEY_ID: ${{ secrets.BUCKET_ACCESS_KEY }}
+          AWS_SECRET_ACCESS_KEY: ${{ secrets.BUCKET_SECRET_KEY }}
+          AWS_REGION: ${{ vars.BUCKET_REGION }}
+          BUCKET_URL: ${{ vars.BUCKET_URL }}
+        run: |
+          mkdir build/unpacked
+          tar -xf build/packages/weir-*-linux-amd64.tar.gz -C build/unpacked --strip-components=1
+          deploy/try_bucket.py "$BUCKET_URL" --weir build/unpacked/bin/weir
+
   # ---- the files of the release ----
 
   files:
-    needs: [test, install]
+    needs: [test, install, bucket]
     runs-on: ubuntu-24.04
     outputs:
       has_formula: ${{ steps.files.outputs.has_formula }}

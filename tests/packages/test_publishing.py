@@ -67,7 +67,8 @@ def test_the_workflows_call_only_targets_that_exist():
 
 def test_each_job_that_can_publish_asks_the_plan():
     jobs = yaml.safe_load((ROOT / ".github/workflows/release.yml").read_text())["jobs"]
-    able = {name: job for name, job in jobs.items() if re.search(r"secrets\.|': 'write'", str(job)) and name != "attest"}
+    can_publish = r"secrets\.(?!BUCKET_)|': 'write'"  # the key of the trial bucket publishes nothing
+    able = {name: job for name, job in jobs.items() if re.search(can_publish, str(job)) and name != "attest"}
     assert list(able) == PLACES and jobs["attest"]["if"] == "needs.plan.outputs.publish != '[]'"
     assert all(job["if"].startswith(f"contains(fromJSON(needs.plan.outputs.publish), '{name}')") for name, job in able.items())
 

@@ -1,0 +1,28 @@
+"""deploy/try_bucket.py, with which an owner tries a real bucket."""
+import sys
+
+import pytest
+
+from bucket.buckets import WatchedBucket
+from harness import ROOT
+from harness.node import WEIR
+from harness.process import run
+
+
+def try_bucket(bucket, **options):
+    flags = [f"--set={setting}" for setting in bucket.settings if not setting.startswith("bucket.url=")]
+    return run(sys.executable, ROOT / "deploy/try_bucket.py", bucket.url, "--weir", WEIR, "--grace-ms", 2000, *flags, **options)
+
+
+def test_a_bucket_that_works_passes_and_keeps_almost_nothing(minio_bucket):
+    assert "The bucket works" in try_bucket(minio_bucket).stdout
+    left = minio_bucket.objects()
+    assert len(left) <= 2 and all(name.startswith("weir-trial-") and name.endswith("/sweep/state") for name in left)
+
+
+@pytest.mark.parametrize("method", ["PUT", "DELETE"])
+def test_a_bucket_that_refuses_a_request_fails(method):
+    bucket = WatchedBucket()
+    bucket.before = lambda request: (403, "AccessDenied") if request.method == method else None
+    said = try_bucket(bucket, code=1).stderr
+    assert "FAILED" in said and "AccessDenied" in said and "=secret" not in said

@@ -2,6 +2,7 @@
  * users. Whatever could lock out the new cluster's nodes or its administrator is left out, and is named in
  * the plan. */
 #include "bucket/restore/internal.h"
+#include "cluster/stop_guard.h"
 #include "metadata/balancing.h"
 #include "metadata/kinds/tiers.h"
 #include "proto/records/AccessControlEntryRecord.h"
@@ -87,8 +88,9 @@ static struct slice adapt_broker_setting(struct restore *r, const struct image_c
     const char *name = arena_str(&r->scratch, c->name);
     int64_t n;
 
-    /* These settings aren't the operator's, but hold the state of the old cluster's restore and balancer. */
-    if (slice_is(c->name, SETTING_RESTORE_PROGRESS) || setting_is_balancer_state(c->name))
+    /* These settings aren't the operator's, but hold the state of the old cluster's restore, stops and balancer. */
+    if (slice_is(c->name, SETTING_RESTORE_PROGRESS) || slice_is(c->name, SETTING_CLUSTER_STOPPING) ||
+        setting_is_balancer_state(c->name))
         return SLICE_NULL;
     if (c->resource.len > 0) {
         restore_note(r, "The setting %s of broker %.*s is left out.", name, STR(c->resource));

@@ -438,7 +438,8 @@ TEST_EACH(dynamic_settings, a_running_node_reads_each_change, DYNAMIC)
 {
     const struct config_row *state = config_row(row->id);
 
-    if (row->id == C_cluster_growing) /* only `weir cluster resize` reads it */
+    /* Only commands read these settings. */
+    if (row->id == C_cluster_growing || row->id == C_cluster_stopping || row->id == C_declared_access)
         return;
     if (!state->refused && (!state->idle || state->builtin))
         check_change_is_read(row);

@@ -1,0 +1,73 @@
+"""`weir roll --before-stop`, with real nodes."""
+import pytest
+
+from harness import clients
+from harness.cluster import Cluster
+from harness.load import PARTITIONS, Load, end_and_check
+from harness.node import BROKER, COMBINED, WEIR
+from harness.process import Process
+from harness.wait import until
+
+
+@pytest.fixture
+def cluster(tmp_path):
+    return Cluster(tmp_path, settings=["min.insync.replicas=2"]).start()
+
+
+def before_stop(cluster, node_id):
+    """Starts the command beside the node, as a pod does."""
+    return Process(cluster.dir / f"hook{node_id}", [WEIR, "roll", "--before-stop", node_id, "-b", cluster.node(node_id).bootstrap]).start()
+
+
+def test_a_stop_waits_until_the_absent_broker_is_in_sync(cluster):
+    clients.create_topic(cluster, "t", PARTITIONS, 3)
+    load = Load(cluster, "t").start()
+    cluster.node(2).kill()
+    hook = before_stop(cluster, 3)
+    hook.wait_for_output("It waits for node 2, which is down")
+    load.wait_acked()
+    assert hook.alive()
+    cluster.node(2).start()
+    assert hook.wait() == 0 and "Node 3 may stop: it has no other node to wait for" in hook.output()
+    assert all(2 in partition.isrs for partition in clients.partitions(cluster.node(3), "t").values())
+    cluster.node(3).stop()
+    load.wait_acked()
+    end_and_check(cluster, load)
+
+
+def test_the_wait_ends_after_its_timeout(cluster):
+    cluster.node(2).kill()
+    cluster.active_controller()
+    assert "node 3 has waited in vain" in cluster.node(3).weir("roll --before-stop 3 --timeout 2", code=1).stderr
+
+
+def test_the_wait_ends_when_most_nodes_stop(cluster):
+    cluster.node(2).kill()
+    first = before_stop(cluster, 3)
+    first.wait_for_output("It waits for node 2")
+    for hook in before_stop(cluster, 1), first:
+        assert hook.wait() == 0 and "most nodes are stopping" in hook.output()
+
+
+def test_the_wait_ends_when_the_quorum_is_lost(cluster):
+    cluster.node(2).kill()
+    hook = before_stop(cluster, 3)
+    hook.wait_for_output("It waits for node 2")
+    cluster.node(1).kill()
+    assert hook.wait() == 0 and "no quorum" in hook.output()
+
+
+def test_two_brokers_that_are_told_to_stop_go_one_after_the_other(tmp_path):
+    """And each broker leaves only one entry in the queue."""
+    cluster = Cluster(tmp_path, (COMBINED,) * 3 + (BROKER,)).start()
+    cluster.wait_voters_caught_up()
+    assert before_stop(cluster, 1).wait() == 0
+    second = before_stop(cluster, 2)
+    second.wait_for_output("It waits for node 1, which stops first")
+    cluster.node(1).stop()
+    cluster.node(1).start()
+    assert second.wait() == 0
+    again = before_stop(cluster, 1)
+    until("node 1 waits in turn", lambda: "It waits for node 2, which stops first" in again.output())
+    queue = cluster.node(1).weir("configs --describe --broker-defaults").stdout.split("cluster.stopping=")[1].split()[0]
+    assert [entry.split(":")[0] for entry in queue.split(",")] == ["2", "1"]

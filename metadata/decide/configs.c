@@ -612,11 +612,12 @@ void decide_incremental_alter_configs(const struct image *tip, const void *in, v
 
 typedef struct AlterConfigsRequest_AlterConfigsResource legacy_resource;
 
-/* Returns true for the settings that record the progress of a restore or of the balancer. Those must go on
- * even if a client replaces all other settings. */
+/* Returns true for the settings that record the progress of a restore or of the balancer, or the declared users.
+ * Those must stay even if a client replaces all other settings. */
 static bool is_kept_unless_named(struct slice name)
 {
-    return slice_starts_with(name, "restore.") || setting_is_balancer_state(name);
+    return slice_starts_with(name, "restore.") || slice_starts_with(name, "declared.") ||
+           setting_is_balancer_state(name);
 }
 
 /* Fills `t` with the changes of one resource, and checks those changes. AlterConfigs replaces all settings of

@@ -617,3 +617,23 @@ def test_no_group_is_beyond_a_topic_that_was_left_out(start_cluster, bucket):
     cluster.weir("restore --yes --topic t")
     write(cluster, "t", [3])
     assert [record[0] for record in read(cluster, "t")] == [committed(cluster, "g", "t")] == [3]
+
+
+def test_require_empty_restores_once_and_never_into_a_cluster_in_use(tmp_path, start_cluster, bucket):
+    """With the flags of the Helm chart's job, which runs at each upgrade, also after the old cluster's objects were removed."""
+    old, new, used = (start_cluster(*QUICK, *ALONE, nodes=1) for _ in range(3))
+    clients.create_topic(old, "t")
+    write(old, "t", [1])
+    old.weir("roll --before-stop 1")
+    await_point(bucket, old)
+    old.stop()
+    command = ["restore --yes --require-empty", f"--cluster-id={old.id}", "--config", new.nodes[0].config]
+    clients.create_topic(used, "other")
+    assert "isn't empty: it has the topic other" in used.weir(*command, code=1).stderr
+    assert used.weir("topics --list").stdout == "other\n"
+    new.weir(*command)
+    assert "cluster.stopping" not in new.weir("configs --describe --broker-defaults").stdout
+    write(new, "t", [2])
+    shutil.rmtree(bucket.path / old.id)
+    assert "nothing was changed" in new.weir(*command).stdout
+    assert numbers(new, "t") == [1, 2]

@@ -192,3 +192,45 @@ def test_an_action_may_have_a_name_that_people_guess(secure):
                  "acls ls", "acls delete alice --topic t", "users remove alice --yes", "topics add t", "topics remove t"):
         secure.weir(line)
     assert (secure.weir("users").stdout, acls(secure), quotas(secure), secure.weir("topics").stdout) == ("admin\n", [], [], "")
+
+
+def track(node, text, *flags, **options):
+    return node.weir("users track /dev/stdin", *flags, input=text, **options)
+
+
+def test_track_removes_only_what_a_file_has_declared_and_never_a_deny(secure):
+    def acls():
+        return {(a["principal"], a["permissionType"], a["resourceName"]) for a in secure.json("acls list")}
+
+    ann = "ann\n  --topic kept --operation Read\n"
+    track(secure, ann + "  --topic dropped --operation Read\nbob\n  --topic bobs --deny-principal User:eve\n")
+    for user in "ann", "bob", "by-hand":
+        secure.weir(f"users create {user} --password secret")
+    secure.weir("users set-password bob --password secret --mechanism SCRAM-SHA-256")
+    secure.weir("acls add ann --topic kept --topic dropped --topic by-hand --operation Read")
+    secure.weir("acls add bob --topic bobs --deny-principal User:eve --deny-principal User:bob")
+    before = acls()
+    for flags in [], ["--prune", "--dry-run"]:
+        assert "No longer declared: the user bob." in track(secure, ann, *flags).stdout
+        assert acls() == before and logs_in(secure, "bob", "secret")
+
+    assert "Removing the user bob." in track(secure, ann, "--prune").stdout
+    assert before - acls() == {("User:ann", "ALLOW", "dropped"), ("User:bob", "ALLOW", "bobs")}
+    assert secure.weir("users").stdout.split() == ["admin", "ann", "by-hand"]
+    secure.weir("users create bob --password secret")
+    assert track(secure, ann, "--prune").stdout == "" and logs_in(secure, "bob", "secret")
+
+
+def test_track_removes_nothing_if_the_file_has_a_mistake(secure):
+    track(secure, "ann\n")
+    secure.weir("users create ann --password secret")
+    for text in "bob\n  --no-such-flag\n", "\n  --topic t\n":
+        assert "line 2 of" in track(secure, text, "--prune", code=2).stderr
+    assert logs_in(secure, "ann", "secret")
+
+
+def test_track_only_warns_of_too_many_users_unless_it_is_to_prune(secure):
+    users = "".join(f"user{n}\n" for n in range(4095))
+    assert track(secure, users).stderr == ""
+    assert "room for only 4095" in track(secure, users + "last\n").stderr
+    assert "room for only 4095" in track(secure, users + "last\n", "--prune", code=1).stderr

@@ -1,7 +1,6 @@
 /* `weir acls`: adds, removes and lists ACLs. */
 #include "tools/admin/cmd_acls.h"
 #include "metadata/acl.h"
-#include "proto/records/AccessControlEntryRecord.h"
 #include "proto/schema/CreateAcls.h"
 #include "proto/schema/DeleteAcls.h"
 #include "proto/schema/DescribeAcls.h"
@@ -47,14 +46,12 @@ struct resource {
     int first, n; /* the resource's range in acls.entries */
 };
 
-typedef struct AccessControlEntryRecord acl_entry;
-
 /* The resources and ACLs that the command's flags specify. */
 struct acls {
     int8_t pattern;
     bool is_all_of_users; /* no resource is named, and all ACLs of the users are to be removed */
     VECTOR(struct resource) resources;
-    VECTOR(acl_entry) entries; /* of all resources */
+    acl_entries entries; /* of all resources */
 };
 
 /* Returns true if the action is a word, as in `weir acls remove`. Kafka's flags keep Kafka's behaviour. */
@@ -291,12 +288,13 @@ static void acls_add(struct tool *t, const struct acls *s)
 static struct DeleteAclsRequest *build_delete_acls_request(struct tool *t, const struct acls *s)
 {
     struct DeleteAclsRequest *in = session_request(t, API_DeleteAcls);
-    const struct flag_value *users = flag_list(&t->flags, "allow-principal");
+    const struct flag_value *users =
+        s->is_all_of_users ? flag_list(&t->flags, "allow-principal") : &(struct flag_value){0};
     int n = 0;
 
     PROTO_ARRAY_NEW(&t->arena, DeleteAclsRequest_DeleteAclsFilter, in->filters,
                     s->entries.n + s->resources.n + users->n);
-    for (int i = 0; s->is_all_of_users && i < users->n; i++)
+    for (int i = 0; i < users->n; i++)
         in->filters.v[n++] =
             (struct DeleteAclsRequest_DeleteAclsFilter){.resource_type_filter = RES_ANY,
                                                         .pattern_type_filter = ACL_ANY_PATTERN,
@@ -344,13 +342,9 @@ static bool confirm_removal(struct tool *t, const struct acls *s)
     return screen_confirm(t, CONFIRM_REQUIRED, "The ACLs of all users will be removed from: %s", names);
 }
 
-static void acls_remove(struct tool *t, const struct acls *s)
+/* Returns NULL after printing an error. */
+static const struct DeleteAclsResponse *send_removal(struct tool *t, const struct acls *s)
 {
-    int n_removed = 0;
-
-    if (!confirm_removal(t, s))
-        return;
-
     const struct DeleteAclsResponse *out =
         session_send(t, session_controller_route(t), API_DeleteAcls, build_delete_acls_request(t, s));
 
@@ -359,7 +353,25 @@ static void acls_remove(struct tool *t, const struct acls *s)
             tool_fail(t, "the ACLs can't be removed: %s",
                       tool_error_text(t, out->filter_results.v[i].error_code,
                                       out->filter_results.v[i].error_message));
-    if (t->ended)
+    return t->ended ? NULL : out;
+}
+
+bool acls_remove_one(struct tool *t, const acl_entry *a)
+{
+    struct acls s = {.pattern = a->pattern_type};
+
+    *vector_add(&t->arena, &s.resources) =
+        (struct resource){.type = a->resource_type, .name = a->resource_name, .n = 1};
+    *vector_add(&t->arena, &s.entries) = *a;
+    return send_removal(t, &s) != NULL;
+}
+
+static void acls_remove(struct tool *t, const struct acls *s)
+{
+    const struct DeleteAclsResponse *out = confirm_removal(t, s) ? send_removal(t, s) : NULL;
+    int n_removed = 0;
+
+    if (!out)
         return;
     each (filter_result, out->filter_results)
         n_removed += filter_result->matching_acls.n;
@@ -390,6 +402,18 @@ static void acls_remove(struct tool *t, const struct acls *s)
 
 /* ---- --list ---- */
 
+static acl_entry described_acl(const struct DescribeAclsResponse_DescribeAclsResource *resource,
+                               const struct DescribeAclsResponse_AclDescription *a)
+{
+    return (acl_entry){.resource_type = resource->resource_type,
+                       .resource_name = resource->resource_name,
+                       .pattern_type = resource->pattern_type,
+                       .principal = a->principal,
+                       .host = a->host,
+                       .operation = a->operation,
+                       .permission_type = a->permission_type};
+}
+
 /* Prints the ACLs of one principal, or of all if `principal` is NULL, and returns their number. Only Kafka's
  * text has a heading for each resource. */
 static int print_described_acls(struct rows *r, const struct DescribeAclsResponse *out, const char *principal,
@@ -401,13 +425,7 @@ static int print_described_acls(struct rows *r, const struct DescribeAclsRespons
         int printed = 0;
 
         each (a, resource->acls) {
-            const acl_entry entry = {.resource_type = resource->resource_type,
-                                     .resource_name = resource->resource_name,
-                                     .pattern_type = resource->pattern_type,
-                                     .principal = a->principal,
-                                     .host = a->host,
-                                     .operation = a->operation,
-                                     .permission_type = a->permission_type};
+            const acl_entry entry = described_acl(resource, a);
 
             if (!principal || slice_eq(a->principal, SLICE(principal)))
                 print_acl_row(r, &entry,
@@ -433,6 +451,24 @@ static struct client_call *queue_describe(struct tool *t, struct client_route ro
     in->operation = OP_ANY;
     in->permission_type = ACL_ANY_PERMISSION;
     return session_queue_call(t, route, API_DescribeAcls, in);
+}
+
+bool acls_read_all(struct tool *t, acl_entries *out)
+{
+    const struct client_call *call = queue_describe(t, client_any(), RES_ANY, SLICE_NULL, ACL_ANY_PATTERN);
+
+    session_wait(t);
+
+    const struct DescribeAclsResponse *all = tool_response_or_fail(t, call);
+
+    if (all && all->error_code)
+        tool_fail(t, "the ACLs can't be listed: %s", tool_error_text(t, all->error_code, all->error_message));
+    if (t->ended)
+        return false;
+    each (resource, all->resources)
+        each (a, resource->acls)
+            *vector_add(&t->arena, out) = described_acl(resource, a);
+    return true;
 }
 
 int acls_print_of_principal(struct tool *t, const char *principal)
@@ -556,35 +592,59 @@ static bool removes_all_of_users(const struct tool *t)
     return is_short_form(t, "remove") && flag_given(&t->flags, "allow-principal");
 }
 
-void cmd_acls(struct tool *t)
+/* Fills `s` from the flags. Returns false after printing an error. */
+static bool read_flags(struct tool *t, struct acls *s)
 {
     const char *pattern = flag_text(&t->flags, "resource-pattern-type");
-    struct acls *s = &(struct acls){0};
     const bool adds = flag_given(&t->flags, "add");
     const bool lists = flag_given(&t->flags, "list");
 
     complete_principals(t);
     if (!arguments_check(t) || !check_principal_format(t, "allow-principal") ||
         !check_principal_format(t, "deny-principal") || !check_principal_format(t, "principal"))
-        return;
+        return false;
     s->pattern = enum_by_name(acl_pattern_name, pattern);
     if (s->pattern == 0 || (adds && s->pattern < ACL_LITERAL)) {
         tool_usage(t, "--resource-pattern-type must be literal or prefixed%s, not \"%s\"",
                    adds ? "" : ", any or match", pattern);
-        return;
+        return false;
     }
     read_resource_flags(t, s);
     s->is_all_of_users = s->resources.n == 0 && removes_all_of_users(t);
     if (!lists && s->resources.n == 0 && !s->is_all_of_users) {
         tool_usage(t, "acls needs a resource: --topic, --group, --transactional-id or --cluster");
-        return;
+        return false;
     }
-    if ((!lists && !build_acls_from_flags(t, s)) || !session_begin(t))
+    return lists || build_acls_from_flags(t, s);
+}
+
+bool acls_parse_additions(struct tool *t, int argc, char **argv, acl_entries *out)
+{
+    const struct flags own = t->flags;
+    struct acls s = {0};
+    struct bytes why;
+
+    bytes_init(&why, t->heap);
+    if (!flags_parse(&t->flags, flags_acls, argc, argv, 0, &t->arena, &why))
+        tool_usage(t, "%.*s", STR(bytes_slice(&why)));
+    else if (read_flags(t, &s))
+        each (entry, s.entries)
+            *vector_add(&t->arena, out) = *entry;
+    bytes_drop(&why);
+    t->flags = own;
+    return !t->ended;
+}
+
+void cmd_acls(struct tool *t)
+{
+    struct acls s = {0};
+
+    if (!read_flags(t, &s) || !session_begin(t))
         return;
-    if (lists)
-        acls_list(t, s);
-    else if (adds)
-        acls_add(t, s);
+    if (flag_given(&t->flags, "list"))
+        acls_list(t, &s);
+    else if (flag_given(&t->flags, "add"))
+        acls_add(t, &s);
     else
-        acls_remove(t, s);
+        acls_remove(t, &s);
 }

@@ -30,6 +30,8 @@ const struct flag flags_restore[] = {
     {"skip-damaged", 0, FLAG_BOOL, NULL, NULL, NULL,
      "read all records first, name the records that are lost, and restore all others"},
     {"skip-groups", 0, FLAG_BOOL, NULL, NULL, NULL, "leave out the groups' offsets"},
+    {"require-empty", 0, FLAG_BOOL, NULL, NULL, NULL,
+     "refuse to begin if the cluster has a topic; a restore that has begun is continued"},
     FLAG_POINT,
     FLAGS_BUCKET(
         "bucket.url of a --config that you give, or else of the cluster, or else of " PACKAGED_SETTINGS),
@@ -445,6 +447,26 @@ static bool plan_and_run(struct restore_command *c, const struct restore_begun *
     return !check_restore(c, err) && !t->ended;
 }
 
+/* Returns false, after printing an error, if --require-empty forbids the restore. The restore itself checks
+ * that the schema registry's topic has no records. */
+static bool check_cluster_is_empty(struct tool *t, const struct restore_begun *begun)
+{
+    if (!flag_given(&t->flags, "require-empty") || begun->source_id)
+        return true;
+
+    const struct MetadataResponse *m = session_list_topics(t, NULL);
+
+    if (!m)
+        return false;
+    each (topic, m->topics)
+        if (!topic_is_internal(topic->name) && !slice_is(topic->name, REGISTRY_TOPIC)) {
+            tool_fail(t, "nothing was restored, because the cluster isn't empty: it has the topic %.*s",
+                      STR(topic->name));
+            return false;
+        }
+    return true;
+}
+
 /* Runs the whole command once. Returns true if the command must start over, as plan_and_run() does. */
 static bool run_restore(struct restore_command *c, const struct restore_options *options)
 {
@@ -453,7 +475,7 @@ static bool run_restore(struct restore_command *c, const struct restore_options 
     bool has_yielded = false;
 
     c->restore = restore_new(options);
-    if (check_restore(c, restore_find_begun(c->restore, &begun))) {
+    if (check_restore(c, restore_find_begun(c->restore, &begun)) && check_cluster_is_empty(t, &begun)) {
         const bool knows_bucket = backup_flags_name_bucket(t) || begun.bucket_url[0];
 
         /* A command that knows of a begun restore, and still takes another point, means that point. */

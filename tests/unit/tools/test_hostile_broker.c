@@ -192,6 +192,7 @@ static const struct {
     {"users" BROKER},
     {"users describe t" BROKER},
     {"users delete t" BROKER},
+    {"users track /dev/null --prune" BROKER},
     {"quotas" BROKER},
     {"quotas delete t" BROKER},
     {"topics list --sizes" BROKER},
@@ -268,6 +269,7 @@ static const struct {
     {"reassign-partitions --replication-factor 2 --dry-run" BROKER},
     {"schemas list" BROKER},
     {"roll --exec true --dry-run" BROKER},
+    {"roll --before-stop 0 --timeout 2" BROKER},
     {"migrate check" BROKER},
     {"migrate status" BROKER},
     {"migrate status" CONTROLLER},
@@ -277,6 +279,7 @@ static const struct {
     {"api-versions" BROKER},
     {"metadata dump" CONTROLLER},
     {"restore --yes --bucket file:///bucket" BROKER},
+    {"restore --yes --require-empty --bucket file:///bucket" BROKER},
     {"bucket reattach --yes --bucket file:///bucket" CONTROLLER},
 };
 

@@ -32,11 +32,13 @@ security:
   adminSecret: "" # has the `password` of the user admin
   hostNames: [] # further names and addresses for the brokers' certificates
 
-# Users of SCRAM-SHA-512. Each entry of `acls` has flags of `weir acls --add`, without quotes. What you remove here stays in the cluster.
+# Users of SCRAM-SHA-512. Each entry of `acls` has flags of `weir acls --add`, without quotes.
 #   - name: billing
 #     passwordSecret: billing # has the key `password`
 #     acls: [--producer --topic orders, --consumer --topic orders --group billing]
 users: []
+# true: the users and ACLs that the chart has made, and no longer declares, are removed from the cluster. A DENY always stays.
+pruneUsers: false
 
 # The file of `weir apply`. A topic that you remove here stays in the cluster.
 #   - {topic: orders, partitions: 6, replicationFactor: 3, configs: {retention.ms: 86400000}}
@@ -72,6 +74,7 @@ bucket:
   endpoint: "" # empty: Amazon's S3
   region: ""
   credentialsSecret: "" # has AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Empty: the identity of the service account
+  restoreFrom: "" # the id of a cluster whose backup is in this bucket. A job restores it, once, and only into an empty cluster
 
 # `weir sql server`, on port 8088. It connects as the user weir-sql. Callers log in as users of the cluster, and have their own rights.
 sql:
@@ -136,7 +139,8 @@ topologySpreadConstraints:
 affinity: {}
 podDisruptionBudget:
   enabled: true # evictions take one broker at a time
-terminationGracePeriodSeconds: 120
+# If its stop would stop writes, a broker waits for other brokers to return, until 30 s before this time ends. 30 or less: it never waits.
+terminationGracePeriodSeconds: 600
 serviceAccount: # it has no rights on Kubernetes' API
   annotations: {}
 podAnnotations: {}

@@ -1,6 +1,7 @@
 """python3 -m kubernetes.manual NAMESPACE: follows docs/kubernetes.md under producers with acks=all, and prints their longest wait
 in each step. Run it by `kube.sh DIR in`, in an empty directory."""
 import collections
+import contextlib
 import json
 import re
 import sys
@@ -67,23 +68,48 @@ def upgrade(desk):
         assert "log.retention.hours=72" in desk.weir(f"configs --describe --all --broker {broker}")
 
 
-def upgrade_while_a_broker_is_down(desk):
-    """weir-1 doesn't start, because its volume seems to be that of another broker."""
+@contextlib.contextmanager
+def second_broker_down(desk):
+    """Meanwhile weir-1 doesn't start, because its volume seems to be that of another broker."""
     meta = desk.volume("weir-1") / "meta.properties"
     sound = meta.read_text()
     meta.write_text(sound.replace("node.id=2", "node.id=9"))
     desk.run("kubectl delete pod weir-1")
     desk.wait("broker 2 is down", lambda: "node 2 is down" in desk.run("kubectl exec weir-0 -- weir roll --check", code=None))
-    before = desk.get("statefulset weir")["spec"]
-    refusal = desk.run(desk.commands["Upgrade"][1].replace("=72", "=48"), code=1)
-    assert "node 2 is down" in refusal and "jobs.allowBrokerDown=true" in refusal, refusal
-    assert desk.get("statefulset weir")["spec"] == before
-    override, reset = desk.commands["If a broker is down"]
-    assert "WARNING: upgrades go ahead" in desk.run(override)
+    yield
     meta.write_text(sound)
     desk.run("kubectl delete pod weir-1")
     desk.run("kubectl wait pod/weir-1 --for=create && kubectl wait pod/weir-1 --for=condition=Ready --timeout=10m")
+
+
+def upgrade_while_a_broker_is_down(desk):
+    override, reset = desk.commands["If a broker is down"]
+    with second_broker_down(desk):
+        before = desk.get("statefulset weir")["spec"]
+        refusal = desk.run(desk.commands["Upgrade"][1].replace("=72", "=48"), code=1)
+        assert "node 2 is down" in refusal and "jobs.allowBrokerDown=true" in refusal, refusal
+        assert desk.get("statefulset weir")["spec"] == before
+        assert "WARNING: upgrades go ahead" in desk.run(override)
     assert "WARNING" not in desk.run(reset)
+
+
+def restart_while_a_broker_is_down(desk):
+    """Writes go on while weir-2 waits. Without the wait, no write could succeed before weir-2 was back."""
+    def wait_for_more_writes(producer):
+        enough = len(producer.acked) + 1000
+        desk.wait(f"{producer.name} goes on writing", lambda: len(producer.acked) > enough)
+
+    restart, read_log = desk.commands["A pod waits before it stops"]
+    pods = desk.pods()
+    with second_broker_down(desk):
+        desk.run(restart)
+        desk.wait("weir-2 says what it waits for", lambda: "It waits for node 2, which is down" in desk.run(read_log, code=None))
+        for producer in desk.producers:
+            wait_for_more_writes(producer)
+        assert desk.get("pod weir-2")["metadata"]["uid"] == pods["weir-2"]
+    desk.run("kubectl rollout status statefulset/weir")
+    assert restarted(desk, pods) == set(pods) and is_whole(desk)
+    assert "FailedPreStopHook" not in desk.run("kubectl get events")
 
 
 def delete_a_pod(desk):
@@ -165,8 +191,9 @@ def uninstall(desk, stored):
     assert not desk.get("pvc,statefulset,service")["items"]
 
 
-STEPS = [install, declare_users_and_topics, open_to_the_outside, upgrade, upgrade_while_a_broker_is_down, delete_a_pod, delete_a_volume,
-         evict_two_pods, grow_to_five, shrink_to_three, grow_to_five, fail_to_shrink, shrink_but_keep_volumes, grow_to_five]
+STEPS = [install, declare_users_and_topics, open_to_the_outside, upgrade, upgrade_while_a_broker_is_down, restart_while_a_broker_is_down,
+         delete_a_pod, delete_a_volume, evict_two_pods,
+         grow_to_five, shrink_to_three, grow_to_five, fail_to_shrink, shrink_but_keep_volumes, grow_to_five]
 
 
 def main(namespace):

@@ -10,16 +10,19 @@ import yaml
 
 from deploy.debian import VERSION
 from harness import BIN, ROOT, network
+from harness.node import Node, weir
 from harness.process import run
 from kubernetes.chart import CHART, OFF, ON, SERVICES, helm, old_chart
 
 DECLARED = {"topics": [{"topic": "orders", "configs": {"retention.ms": 604800000}}],
             "users": [{"name": "billing", "passwordSecret": "billing", "acls": ["--producer --topic orders"]}]}
 EVERYTHING = {**SERVICES, **DECLARED, "replicas": 5, "external": ON, "voterZones": "required",
-              "settings": {"log.retention.ms": 604800000}}
+              "settings": {"log.retention.ms": 604800000}, "pruneUsers": True}
+RESTORE = {"bucket": {"url": "s3://backups/weir", "credentialsSecret": "s3", "restoreFrom": "-5htykj_T2qWjosPSHcPiA"}}
 BALANCERS = {**ON, "type": "LoadBalancer", "host": "weir-{ordinal}.example", "annotations": {"name": "weir-{ordinal}.example"}}
 ZONE = "topology.kubernetes.io/zone"
-VARIANTS = {"default": {}, "single": {"replicas": 1}, "everything": EVERYTHING, "open": {**SERVICES, "security": OFF, "external": BALANCERS}}
+VARIANTS = {"default": {}, "single": {"replicas": 1}, "everything": EVERYTHING, "open": {**SERVICES, "security": OFF, "external": BALANCERS},
+            "restore": RESTORE}
 
 
 def render(release="weir", chart=CHART, **values):
@@ -124,9 +127,10 @@ def test_broker_accepts_its_settings(tmp_path, variant, ordinal):
 
 
 def test_commands_have_the_flags_that_the_pods_give_them():
-    for words in [c["args"] for variant in ("everything", "open") for pod in pods(render(**VARIANTS[variant])).values() for c in containers(pod)]:
+    rendered = [pod for variant in ("everything", "open", "restore") for pod in pods(render(**VARIANTS[variant])).values()]
+    for words in [c["args"] for pod in rendered for c in containers(pod)]:
         known = re.findall(r"--[\w-]+", run(BIN / "weir", *words, "--help").stdout)
-        assert {word for word in words if word.startswith("--")} <= set(known)
+        assert {word.split("=")[0] for word in words if word.startswith("--")} <= set(known)
 
 
 @pytest.mark.parametrize("values, reason", [
@@ -139,6 +143,8 @@ def test_commands_have_the_flags_that_the_pods_give_them():
     ({"security": {"authoritySecret": "mine"}, "sql": ON}, "set sql.tlsSecret"),
     ({"users": [{"name": "weir-sql", "passwordSecret": "a"}]}, "/users/0/name"),
     ({"voterZones": "required", "topologySpreadConstraints": [{"topologyKey": ZONE, "whenUnsatisfiable": "DoNotSchedule"}]}, "one DoNotSchedule"),
+    ({"bucket": {"restoreFrom": "a"}}, "needs bucket.url"),
+    ({**RESTORE, "sql": ON}, "before the restore"),
     ({"security": OFF, **DECLARED}, "users need security")])
 def test_wrong_values_are_refused_with_the_reason(values, reason):
     assert reason in helm("template", CHART, code=1, **values).stderr
@@ -201,7 +207,7 @@ def test_values_of_the_last_release_give_the_users_and_the_hook_too(tmp_path):
     """`helm upgrade --reuse-values` leaves out all values that are new."""
     chart = shutil.copytree(CHART, tmp_path / "chart")
     shutil.copy(old_chart(tmp_path) / "values.yaml", chart)
-    values = {"sql": ON, "ui": ON}
+    values = {"sql": ON, "ui": ON, "terminationGracePeriodSeconds": 120}  # its default has changed
     old, new = render(chart=chart, **values), render(**values)
     assert old.keys() == new.keys() and pods(old) == pods(new)
 
@@ -217,6 +223,57 @@ def test_hook_fails_without_a_cluster_and_names_the_value():
     [c] = containers(pods(render())["Job/weir-guard"])
     done = run("env", f"PATH={BIN}:/usr/bin", "WEIR_BOOTSTRAP_SERVERS=127.0.0.1:1", *c["command"], *c["args"], code=1)
     assert "jobs.allowBrokerDown=true" in done.stdout
+
+
+def test_pod_guards_the_stop_of_its_own_broker_until_30_s_before_its_grace_period_ends(tmp_path):
+    def broker(seconds):
+        return pods(render(terminationGracePeriodSeconds=seconds))["StatefulSet/weir"]["spec"]["containers"][0]
+
+    (tmp_path / "weir").write_text('#!/bin/sh\necho "$@"; exit 1\n')
+    (tmp_path / "weir").chmod(0o755)
+    hook = [word.replace("/proc/1/fd/2", str(tmp_path / "log")) for word in broker(200)["lifecycle"]["preStop"]["exec"]["command"]]
+    run("env", f"PATH={tmp_path}:/usr/bin", "HOSTNAME=my-2-weir-10", *hook, code=1)
+    assert (tmp_path / "log").read_text() == "roll --before-stop 11 --timeout 170\n"
+    assert "lifecycle" not in broker(30)
+
+
+def test_job_notes_users_before_it_creates_them_and_prunes_afterwards_only_on_request():
+    def steps(**values):
+        return [c["name"] for c in containers(pods(render(**DECLARED, **values))["Job/weir-apply"])]
+
+    assert steps() == ["resize", "note-users", "user-0-add-acl-0", "user-0", "topics"]
+    assert steps(pruneUsers=True) == [*steps()[:-1], "prune-users", "topics"]
+
+
+def test_pruning_keeps_every_user_and_acl_that_the_jobs_create(tmp_path, monkeypatch):
+    """And it removes them all when the values no longer have them."""
+    def run_jobs(**values):
+        objects = render(pruneUsers=True, **values)
+        (tmp_path / "users.txt").write_text(objects["ConfigMap/weir-clients"]["data"]["users.txt"])
+        jobs = sorted((name for name in objects if name.startswith(("Job/weir-users", "Job/weir-apply"))), reverse=True)
+        steps = [c["args"] for name in jobs for c in containers(pods(objects)[name]) if c["args"][0] in ("acls", "configs", "users")]
+        return "".join(weir(*(word.replace("/etc/weir", str(tmp_path)) for word in words)).stdout for words in steps)
+
+    node = Node(tmp_path / "node", flags=["--secure"]).start()
+    monkeypatch.setenv("WEIR_BOOTSTRAP_SERVERS", node.bootstrap)
+    monkeypatch.setenv("WEIR_COMMAND_CONFIG", str(node.data / "client.properties"))
+    monkeypatch.setenv("PASSWORD", "secret")
+    assert "Removing" not in run_jobs(**SERVICES, **DECLARED) + run_jobs(**SERVICES, **DECLARED)
+    assert weir("users").stdout.split() == ["admin", "billing", "weir-monitoring", "weir-sql", "weir-ui"]
+    run_jobs()
+    assert weir("users").stdout == "admin\n" and weir("acls", "--list").stdout == ""
+
+
+def test_restore_runs_before_topics_are_created_and_reaches_the_bucket_as_a_broker_does():
+    more = {"env": [{"name": "A", "value": "b"}], "extraVolumes": [{"name": "c"}], "extraVolumeMounts": [{"name": "c", "mountPath": "/c"}]}
+    objects = render(**RESTORE, **more)
+    restore, apply = (objects[f"Job/weir-{name}"]["metadata"]["annotations"] for name in ("restore", "apply"))
+    assert restore["helm.sh/hook"] == apply["helm.sh/hook"] and int(restore["helm.sh/hook-weight"]) < int(apply["helm.sh/hook-weight"])
+    job, broker = (pods(objects)[name]["spec"] for name in ("Job/weir-restore", "StatefulSet/weir"))
+    [c] = job["containers"]
+    assert job["serviceAccountName"] == broker["serviceAccountName"] and c["envFrom"] == broker["containers"][0]["envFrom"]
+    assert [c["env"][-1:], job["volumes"][-1:], c["volumeMounts"][-1:]] == list(more.values())
+    assert "--require-empty" in c["args"] and "Job/weir-restore" not in render()
 
 
 @pytest.mark.parametrize("zones", ["preferred", "required"])

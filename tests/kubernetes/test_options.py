@@ -3,10 +3,11 @@ import base64
 import contextlib
 import json
 import re
+from types import SimpleNamespace
 
 import pytest
 
-from bucket.buckets import MinioBucket
+from bucket.buckets import MinioBucket, await_point
 from deploy.debian import VERSION
 from harness.certificates import NEW_KEY, Authority
 from harness.process import Process, run
@@ -300,3 +301,34 @@ def test_upgrade_mends_a_cluster_that_a_wrong_setting_has_stopped(space):
     assert "jobs.allowBrokerDown=true" in space.deploy(code=1, settings={"num.partitions": 2})
     space.deploy(settings={"num.partitions": 2}, jobs={"allowBrokerDown": True})
     assert space.weir("consume orders --from-beginning --max-messages 1") == "first\n"
+
+
+def test_lost_cluster_is_restored_once_and_its_former_users_are_removed(space):
+    """The new cluster learns from the backup which users the chart has made."""
+    def users():
+        return space.weir("users list").split()
+
+    bucket = NodeBucket(space.dir / "minio", host=NODE, prefix=space.inside)
+    space.create_secret("bucket", {"AWS_ACCESS_KEY_ID": bucket.KEY, "AWS_SECRET_ACCESS_KEY": bucket.SECRET})
+    space.create_secret("users", {"password": PASSWORD})
+    billing, former = ({"name": name, "passwordSecret": "users", "acls": ["--producer --topic orders"]} for name in ("billing", "former"))
+    place = {"url": bucket.url, "endpoint": bucket.endpoint, "credentialsSecret": "bucket"}
+    values = {"replicas": 1, "topics": [{"topic": "orders"}], "settings": {"backup.interval.ms": 2000}}
+    space.deploy(**values, bucket=place, users=[billing, former])
+    space.weir("users create by-hand --password secret")
+    space.weir("produce orders", input="first\n")
+    old_id = space.weir("cluster cluster-id").split()[-1]
+    await_point(bucket, SimpleNamespace(id=old_id))
+    space.helm("uninstall", "weir", "--wait")
+    space.kubectl("delete", "pvc,secret,job,pod", "--selector", "app.kubernetes.io/instance=weir")
+
+    space.deploy(**values, bucket={**place, "restoreFrom": old_id}, users=[billing])
+    assert "The restore is finished" in space.kubectl("logs", "job/weir-restore")
+    assert users() == ["billing", "by-hand", "former"]
+    declared = space.kubectl("get", "configmap", "weir-clients", "--output", r"jsonpath={.data.users\.txt}")
+    assert "No longer declared: the user former." in space.weir("users track --dry-run /dev/stdin", input=declared)
+    space.weir("produce orders", input="second\n")
+    space.deploy(pruneUsers=True)
+    assert "nothing was changed" in space.kubectl("logs", "job/weir-restore")
+    assert space.weir("consume orders --from-beginning --max-messages 2") == "first\nsecond\n"
+    assert users() == ["billing", "by-hand"] and "former" not in space.weir("acls --list")

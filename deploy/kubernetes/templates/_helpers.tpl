@@ -121,3 +121,11 @@ env:
 {{/* The same for a job, which logs in as admin. */}}
 {{- define "weir.jobPod" }}{{ include "weir.clientPod" (list . (include "weir.adminSecret" .)) }}{{ end }}
 {{- define "weir.jobContainer" }}{{ include "weir.clientContainer" (list . .Values.jobs.resources "client.properties") }}{{ end }}
+
+{{/* An init container of a job, which waits until all brokers have registered, and completes a resize. */}}
+{{- define "weir.resizeStep" -}}
+- name: resize
+  command: [weir]
+  args: [cluster, resize, "{{ .Values.replicas }}", --finish, --yes, --timeout, "{{ int .Values.jobs.timeoutSeconds }}"]
+  {{- include "weir.jobContainer" . | nindent 2 }}
+{{- end }}

@@ -1,11 +1,6 @@
 {{- /* Waits for the brokers and completes a resize. Then it applies users, ACLs and topics, one command after the other. */}}
 {{- $container := include "weir.jobContainer" . }}
-{{- $users := .Values.users }}
-{{- if and $users (not .Values.security.enabled) }}{{ fail "users need security.enabled" }}{{ end }}
-{{- with include "weir.monitoringSecret" . }}
-{{- $acls := list "--operation Describe --cluster --topic * --group *" "--operation DescribeConfigs --topic *" }}
-{{- $users = append $users (dict "name" "weir-monitoring" "passwordSecret" . "acls" $acls) }}
-{{- end }}
+{{- $users := include "weir.appliedUsers" . | fromJsonArray }}
 apiVersion: batch/v1
 kind: Job
 metadata: {{- include "weir.hookMetadata" (list . "-apply" "post-install,post-upgrade,post-rollback" 0) | nindent 2 }}
@@ -17,11 +12,22 @@ spec:
       restartPolicy: Never
       {{- include "weir.jobPod" . | nindent 6 }}
       initContainers:
-        - name: resize
+        {{- include "weir.resizeStep" . | nindent 8 }}
+        {{- if .Values.security.enabled }}
+        # The users are noted before they are created, so that a job that fails halfway leaves no user that the chart doesn't know.
+        - name: note-users
           command: [weir]
-          args: [cluster, resize, "{{ .Values.replicas }}", --finish, --yes, --timeout, "{{ int .Values.jobs.timeoutSeconds }}"]
+          args: [users, track, /etc/weir/users.txt]
           {{- $container | nindent 10 }}
         {{- include "weir.userSteps" (list . $users) | trim | nindent 8 }}
+        {{- if .Values.pruneUsers }}
+        # The old ACLs go after the new ones have come, so that a user whose ACL is replaced is never without one.
+        - name: prune-users
+          command: [weir]
+          args: [users, track, /etc/weir/users.txt, --prune]
+          {{- $container | nindent 10 }}
+        {{- end }}
+        {{- end }}
       containers:
         - name: topics
           command: [weir]

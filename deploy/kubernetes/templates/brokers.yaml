@@ -60,11 +60,24 @@ spec:
             {{- if .Values.registry.enabled }}
             - {name: registry, containerPort: 8081}
             {{- end }}
+          {{- /* The broker keeps the last 30 s of the grace period, to hand over its partitions and close its logs. */}}
+          {{- $wait := sub (int .Values.terminationGracePeriodSeconds) 30 }}
+          {{- if gt $wait 0 }}
+          lifecycle:
+            preStop:
+              exec:
+                # Kubernetes doesn't show what a hook prints, so tee adds that to the broker's log.
+                command:
+                  - bash
+                  - -c
+                  - set -o pipefail; weir roll --before-stop $((${HOSTNAME##*-} + 1)) --timeout {{ $wait }} 2>&1 | tee /proc/1/fd/2
+          {{- end }}
           startupProbe:
             httpGet: {path: /health/live, port: metrics, scheme: {{ include "weir.scheme" . }}}
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 150
+            terminationGracePeriodSeconds: 120 # as for the livenessProbe
           readinessProbe:
             httpGet: {path: /health/ready, port: metrics, scheme: {{ include "weir.scheme" . }}}
             periodSeconds: 2
@@ -73,6 +86,7 @@ spec:
             httpGet: {path: /health/live, port: metrics, scheme: {{ include "weir.scheme" . }}}
             timeoutSeconds: 5
             failureThreshold: 6
+            terminationGracePeriodSeconds: 120 # a broker that hangs mustn't get the long grace period of the pod
           {{- include "weir.brokerSettings" . | nindent 10 }}
             - {name: config, mountPath: /etc/weir}
             - {name: data, mountPath: /var/lib/kafka/data}

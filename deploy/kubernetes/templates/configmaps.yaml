@@ -31,6 +31,7 @@ data:
     {{- end }}
   {{- end }}
   {{- if .Values.security.enabled }}
+  users.txt: {{ include "weir.usersFile" . | toJson }}
   sql-tls.properties: |
     config.providers=dir
     config.providers.dir.class=org.apache.kafka.common.config.provider.DirectoryConfigProvider

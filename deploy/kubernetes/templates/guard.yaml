@@ -1,4 +1,5 @@
-{{- /* Refuses an upgrade while a broker is down: Kubernetes would restart another broker all the same.
+{{- /* Refuses an upgrade while a broker is down: Kubernetes would restart another broker all the same, and that
+       broker's pod can put off its stop only for its grace period.
        A rollback isn't refused, because it takes no values that could override the refusal. */}}
 {{- if not .Values.jobs.allowBrokerDown }}
 

@@ -1,29 +1,6 @@
 {{- /* Creates the users of the SQL servers and of the page. This job is no hook: `helm --wait` runs the hooks after a change only
        when all pods are ready, and those pods need their users for that. */}}
-{{- $users := list }}
-
-{{- if .Values.sql.enabled }}
-  {{- $acls := list
-      "--cluster --operation Describe --operation DescribeConfigs"
-      "--topic * --operation Read --operation Write --operation Create --operation Delete --operation DescribeConfigs"
-      "--group _weir-sql- --resource-pattern-type prefixed --operation Read"
-      "--transactional-id _weir-sql- --resource-pattern-type prefixed --operation Write" }}
-  {{- $users = append $users (dict "name" "weir-sql" "passwordSecret" (include "weir.passwordSecret" (list . "sql")) "acls" $acls) }}
-{{- end }}
-
-{{- if .Values.ui.enabled }}
-  {{- $reads := list
-      "--cluster --operation Describe --operation DescribeConfigs"
-      "--topic * --operation Read --operation DescribeConfigs"
-      "--group * --operation Describe" }}
-  {{- $changes := list
-      "--topic * --operation Write --operation Create --operation Delete --operation AlterConfigs"
-      "--group * --operation Read"
-      "--transactional-id _weir-sql- --resource-pattern-type prefixed --operation Write" }}
-  {{- $rights := .Values.ui.readOnly | ternary (dict "acls" $reads "revoked" $changes) (dict "acls" (concat $reads $changes)) }}
-  {{- $users = append $users (merge $rights (dict "name" "weir-ui" "passwordSecret" (include "weir.passwordSecret" (list . "ui")))) }}
-{{- end }}
-
+{{- $users := include "weir.serviceUsers" . | fromJsonArray }}
 {{- if and $users .Values.security.enabled }}
 {{- $template := include "weir.usersPod" (list . $users) }}
 {{- /* Kubernetes runs a job once, and refuses to change its pod. So each revision, and each other pod, gets another name. */}}

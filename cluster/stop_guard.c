@@ -44,15 +44,11 @@ const char *stop_queue_old_entries(struct arena *a, struct slice queue, const st
     return old;
 }
 
-/* A broker that was killed a moment ago isn't fenced yet, but has no known program, because it didn't
- * respond. */
+/* Only the controller's word counts, and not whether the broker has responded to the caller. A broker that has
+ * just restarted with another password of admin refuses the caller, and yet serves its clients. */
 static bool is_running(const struct view *v, int32_t id)
 {
-    const struct view_broker *b = view_broker(v, id);
-
-    if (!b)
-        return view_voter(v, id) && !roll_is_node_down(v, id);
-    return b->program != PROGRAM_UNKNOWN && !roll_is_node_down(v, id);
+    return (view_broker(v, id) || view_voter(v, id)) && !roll_is_node_down(v, id);
 }
 
 static void read_queue(struct guard *g, struct slice queue)

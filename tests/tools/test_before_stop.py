@@ -14,6 +14,11 @@ def cluster(tmp_path):
     return Cluster(tmp_path, settings=["min.insync.replicas=2"]).start()
 
 
+def kill_second_node(cluster):
+    cluster.node(2).kill()
+    until("node 2 is down", lambda: "node 2 is down" in cluster.node(3).weir("roll --check", code=None).stderr)
+
+
 def before_stop(cluster, node_id):
     """Starts the command beside the node, as a pod does."""
     return Process(cluster.dir / f"hook{node_id}", [WEIR, "roll", "--before-stop", node_id, "-b", cluster.node(node_id).bootstrap]).start()
@@ -22,7 +27,7 @@ def before_stop(cluster, node_id):
 def test_a_stop_waits_until_the_absent_broker_is_in_sync(cluster):
     clients.create_topic(cluster, "t", PARTITIONS, 3)
     load = Load(cluster, "t").start()
-    cluster.node(2).kill()
+    kill_second_node(cluster)
     hook = before_stop(cluster, 3)
     hook.wait_for_output("It waits for node 2, which is down")
     load.wait_acked()
@@ -36,13 +41,12 @@ def test_a_stop_waits_until_the_absent_broker_is_in_sync(cluster):
 
 
 def test_the_wait_ends_after_its_timeout(cluster):
-    cluster.node(2).kill()
-    cluster.active_controller()
+    kill_second_node(cluster)
     assert "node 3 has waited in vain" in cluster.node(3).weir("roll --before-stop 3 --timeout 2", code=1).stderr
 
 
 def test_the_wait_ends_when_most_nodes_stop(cluster):
-    cluster.node(2).kill()
+    kill_second_node(cluster)
     first = before_stop(cluster, 3)
     first.wait_for_output("It waits for node 2")
     for hook in before_stop(cluster, 1), first:
@@ -50,7 +54,7 @@ def test_the_wait_ends_when_most_nodes_stop(cluster):
 
 
 def test_the_wait_ends_when_the_quorum_is_lost(cluster):
-    cluster.node(2).kill()
+    kill_second_node(cluster)
     hook = before_stop(cluster, 3)
     hook.wait_for_output("It waits for node 2")
     cluster.node(1).kill()

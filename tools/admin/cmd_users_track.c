@@ -33,8 +33,8 @@ struct tracking {
     struct tool *t;
     bool prunes;
     struct slice stored; /* the fingerprints in the cluster's setting */
-    struct bytes
-        kept; /* the setting's next value: first the fingerprints of the file, then those left over */
+    /* The setting's next value: first the fingerprints of the file, then those that are left over. */
+    struct bytes kept;
     struct bytes scratch;
 };
 
@@ -189,8 +189,7 @@ static bool prune_users(struct tracking *k)
     return true;
 }
 
-/* Without --prune a failure is only a warning, so that it doesn't hold up a program that has no wish to remove
- * anything. Brokers of 0.4.0 refuse the setting, for example. */
+/* Without --prune a failure is only a warning, so that it doesn't hold up a program that removes nothing. */
 static void store_fingerprints(struct tracking *k)
 {
     const struct setting_change c = {SETTING_BROKER, SLICE(""), SLICE(SETTING_DECLARED_ACCESS),

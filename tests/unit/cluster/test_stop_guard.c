@@ -82,14 +82,14 @@ TEST(stop_guard, waits_for_a_broker_that_catches_up)
     CHECK(waits_for(&c, 4, "", "node 5, which isn't in sync yet: partition orders-0"));
 }
 
-/* A broker that was killed a moment ago is still in the ISR, but can't stand in for another. */
-TEST(stop_guard, waits_for_a_broker_that_is_not_fenced_yet)
+/* A broker that refuses the caller's login, and so has no known program, holds up nobody. */
+TEST(stop_guard, does_not_wait_for_a_broker_that_only_refuses_the_caller)
 {
     struct cluster c;
 
     cluster_init(&c);
     c.brokers[4].program = PROGRAM_UNKNOWN;
-    CHECK(waits_for(&c, 4, "", "node 5, which is down"));
+    CHECK_EQ(decide(&c, 4, ""), STOP_IS_HARMLESS);
 }
 
 /* A node doesn't wait where no return would help: for a partition that needs all its replicas, or in a quorum of one. */

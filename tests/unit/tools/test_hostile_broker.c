@@ -29,6 +29,7 @@ enum { TOOL_NODE = 2, SLOW_NODE = 3, WORDS_MAX = 24, SEEDS = 60, RESPONSES_MAX =
 static const struct {
     const char *path, *text;
 } FILES[] = {
+    {"/users", "t\n  --topic t\n"},
     {"/moves", "{\"version\":1,\"partitions\":[{\"topic\":\"t\",\"partition\":0,\"replicas\":[1,2],"
                "\"log_dirs\":[\"any\",\"/d\"]}]}"},
     {"/names", "{\"version\":1,\"topics\":[{\"topic\":\"t\"}]}"},
@@ -192,7 +193,7 @@ static const struct {
     {"users" BROKER},
     {"users describe t" BROKER},
     {"users delete t" BROKER},
-    {"users track /dev/null --prune" BROKER},
+    {"users track /users --prune" BROKER},
     {"quotas" BROKER},
     {"quotas delete t" BROKER},
     {"topics list --sizes" BROKER},

@@ -44,6 +44,12 @@ def secure(tmp_path):
     node.stop()
 
 
+def test_a_command_says_that_its_pipe_of_settings_was_empty(node):
+    for command in ("topics create t", "produce t < /dev/null"):
+        assert "was empty" in shell(node, f"weir {command} -c <(false)").stderr
+    assert shell(node, "weir topics -c /dev/null").stderr == ""
+
+
 def test_each_kind_of_command_logs_in_with_settings_from_a_pipe(secure):
     """The node admits nobody without the settings. `sql` has two clients, which both need them."""
     for command, printed in (("topics list", "t"), ("consume t --from-beginning --max-messages 1", "one"),
@@ -122,9 +128,11 @@ def test_ctrl_c_ends_the_wait_for_a_pipe(tmp_path):
 def test_a_client_cannot_make_a_node_read_a_pipe(secure, tmp_path):
     """A thread of the node would wait for the pipe's end, or take bytes that are meant for another reader."""
     os.mkfifo(tmp_path / "store")
+    change = f"listener.name.sasl_ssl.ssl.truststore.certificates=,listener.name.sasl_ssl.ssl.truststore.location={tmp_path}/store"
+    line = f"weir configs -c client.properties --alter --broker 1 --add-config {change}"
+    assert "unsuitable" in shell(secure, line, code=1).stderr  # without a writer, even opening the pipe would wait
     pipe = os.open(tmp_path / "store", os.O_RDWR | os.O_NONBLOCK)
     os.write(pipe, b"kept")
-    change = f"listener.name.sasl_ssl.ssl.truststore.certificates=,listener.name.sasl_ssl.ssl.truststore.location={tmp_path}/store"
-    assert "unsuitable" in shell(secure, f"weir configs -c client.properties --alter --broker 1 --add-config {change}", code=1).stderr
+    assert "unsuitable" in shell(secure, line, code=1).stderr
     assert os.read(pipe, 100) == b"kept"
     os.close(pipe)

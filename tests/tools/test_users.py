@@ -90,6 +90,7 @@ def test_a_mistake_changes_no_password(secure):
     secure.weir("users create alice --password old")
     for line, code, advice in (("create alice --password new", 1, "exists already"), ("set-password alcie --password new", 1, "no user"),
                                ("set-password alice", 2, "--password-file"), ("set-password alice --password-file /dev/null", 2, "empty"),
+                               ("create bob --password new --iterations 2000000000", 2, "from 4096 to 16384"),
                                ("create User:bob --password new", 2, "did you mean bob?"), ("describe bob", 1, "there is no user bob")):
         assert advice in secure.weir(f"users {line}", code=code).stderr, line
     assert logs_in(secure, "alice", "old") and secure.weir("users").stdout == "admin\nalice\n"
@@ -102,6 +103,10 @@ def test_describe_shows_only_that_users_acls_and_quotas(secure):
         secure.weir(f"quotas set {user} request_percentage={n + 1}")
     bob = secure.json("users describe bob")
     assert ([a["resourceName"] for a in bob["acls"]], [q["value"] for q in bob["quotas"]]) == (["of-bob"], [2])
+
+
+def test_describe_doesnt_let_a_super_user_pass_for_one_without_rights(secure):
+    assert "super.users" in secure.weir("users describe admin").stdout
 
 
 def test_a_user_without_rights_is_told_which_right_is_missing(secure):
@@ -123,6 +128,31 @@ def test_the_short_forms_of_acls_do_what_kafkas_flags_do(secure):
     assert "No ACL was removed" in secure.weir("acls remove alice --topic t").stderr
 
 
+def test_only_kafkas_flags_grant_all_operations_unasked(secure):
+    assert "needs --producer, --consumer or --operation" in secure.weir("acls add ann --topic orders", code=2).stderr
+    secure.weir("acls --add --allow-principal User:bob --topic orders")
+    assert acls(secure) == [("User:bob", "ALL", "orders")]
+
+
+def test_the_short_form_warns_of_an_acl_that_cant_match(secure):
+    def warning(*words):
+        return secure.weir("acls", *words, "--operation", "Read").stderr
+
+    assert "--resource-pattern-type prefixed" in warning("add", "ann", "--topic", "team-*")
+    assert "no wildcard" in warning("add", "ann", "--group", "*", "--resource-pattern-type", "prefixed")
+    assert "repeat --topic" in warning("add", "ann", "--topic", "a,b")
+    assert "did you mean User:ann?" in warning("add", "user:ann", "--topic", "t")
+    assert "did you mean User:eve?" in warning("add", "--deny-principal", "user:eve", "--topic", "t")
+    assert warning("add", "User:*", "--topic", "*", "--group", "a,b") == ""
+    assert warning("--add", "--allow-principal", "user:ann", "--topic", "team-*") == ""
+
+
+def test_only_the_short_form_prints_the_acls_that_it_has_removed(secure):
+    secure.weir("acls add alice bob --operation Read --topic t")
+    assert "User:alice" in secure.weir("acls remove alice --yes").stdout
+    assert secure.weir("acls --remove --topic t").stdout == "" and acls(secure) == []
+
+
 def test_only_the_short_form_lists_acls_as_a_table(secure):
     secure.weir("acls add alice --operation Read --topic t")
     assert on_terminal(secure, "acls list").splitlines()[1].split() == ["User:alice", "ALLOW", "READ", "TOPIC", "t", "LITERAL", "*"]
@@ -141,6 +171,15 @@ def test_the_short_form_asks_before_it_removes_acls_that_it_doesnt_name(secure):
     assert acls(secure) == [("User:bob", "READ", "g"), ("User:bob", "READ", "t")]
     secure.weir("acls --remove --topic t")
     assert acls(secure) == [("User:bob", "READ", "g")]
+
+
+def test_the_short_form_refuses_a_flag_that_would_be_ignored(secure):
+    """Without the flag, each command would grant or remove more than it says."""
+    secure.weir("acls add alice --operation Write --topic t")
+    for line in ("add bob --topic t --deny-host 10.0.0.1", "remove --topic t --operation Read --yes", "remove --topic t --allow-host 10.0.0.1 --yes",
+                 "remove --topic t --consumer --group g --yes"):
+        assert "need" in secure.weir(f"acls {line}", code=2).stderr
+    assert acls(secure) == [("User:alice", "WRITE", "t")]
 
 
 def test_kafkas_script_has_no_short_forms_of_acls(tmp_path):
@@ -173,12 +212,22 @@ def test_delete_takes_the_named_quotas_or_all_of_exactly_that_entity(node):
     assert "no quota is set" in node.weir("quotas delete alice", code=1).stderr
 
 
+def test_a_quota_of_a_user_named_default_can_be_deleted(node):
+    node.weir("configs --alter --user default --add-config producer_byte_rate=1")
+    node.weir("quotas delete default")
+    assert quotas(node) == []
+
+
 @pytest.mark.parametrize("words, advice", [
     (["set", "alice", "producer_rate=1"], "did you mean producer_byte_rate?"),
     (["set", "--client", "c", "speed=1", "producer_byte_rate=1"], "the quotas are"),
     (["set", "producer_byte_rate=1"], "name a user"),
     (["set", "alice"], "set needs a quota"),
     (["set", "", "producer_byte_rate=1"], "is empty"),
+    (["set", "*", "producer_byte_rate=1"], "--user-defaults"),
+    (["set", "default", "producer_byte_rate=1"], "--user-defaults"),
+    (["set", "--client", "*", "producer_byte_rate=1"], "--client-defaults"),
+    (["set", "alice", "producer_byte_rate=10M"], "KB, MB, GB"),
     (["delete", "alice", "producer_byte_rate=1"], "only the name"),
     (["delete", "alice", "bob"], "there is no quota"),
 ])
@@ -188,8 +237,9 @@ def test_a_mistake_in_a_quota_gets_advice(words, advice):
 
 def test_an_action_may_have_a_name_that_people_guess(secure):
     for line in ("users add alice --password a", "users passwd alice --password b", "users set alice --password c", "users show alice",
-                 "quotas add alice producer_byte_rate=1", "quotas describe alice", "quotas remove alice", "acls create alice --topic t",
-                 "acls ls", "acls delete alice --topic t", "users remove alice --yes", "topics add t", "topics remove t"):
+                 "quotas add alice producer_byte_rate=1", "quotas describe alice", "quotas get alice", "quotas remove alice",
+                 "acls create alice --topic t --operation All", "acls ls",
+                 "acls delete alice --topic t", "users remove alice --yes", "topics add t", "topics remove t"):
         secure.weir(line)
     assert (secure.weir("users").stdout, acls(secure), quotas(secure), secure.weir("topics").stdout) == ("admin\n", [], [], "")
 
@@ -208,7 +258,7 @@ def test_track_removes_only_what_a_file_has_declared_and_never_a_deny(secure):
         secure.weir(f"users create {user} --password secret")
     secure.weir("users set-password bob --password secret --mechanism SCRAM-SHA-256")
     secure.weir("acls add ann --topic kept --topic dropped --topic by-hand --operation Read")
-    secure.weir("acls add bob --topic bobs --deny-principal User:eve --deny-principal User:bob")
+    secure.weir("acls add bob --topic bobs --operation All --deny-principal User:eve --deny-principal User:bob")
     before = acls()
     for flags in [], ["--prune", "--dry-run"]:
         assert "No longer declared: the user bob." in track(secure, ann, *flags).stdout

@@ -88,7 +88,13 @@ static void users_describe(struct tool *t, const scram_user *user, const char *n
     else
         rows_printf(r, "The user %s has no password for SCRAM.\n", name);
     rows_printf(r, "\n");
-    n_found += acls_print_of_principal(t, arena_printf(&t->arena, "User:%s", name));
+
+    const int n_acls = acls_print_of_principal(t, arena_printf(&t->arena, "User:%s", name));
+
+    if (n_acls == 0)
+        rows_printf(
+            r, "A super user needs no ACLs: whoever is in the brokers' super.users may do everything.\n");
+    n_found += n_acls;
     rows_printf(r, "\n");
     n_found += quotas_print_of_user(t, name);
     row_end(r);
@@ -231,8 +237,9 @@ static bool check_arguments(struct tool *t, const char *name)
         tool_usage(t, "--password, --password-file and --iterations are only for create and set-password");
     else if (GIVEN("password") && GIVEN("password-file"))
         tool_usage(t, "give either --password or --password-file, not both");
-    else if (GIVEN("iterations") && (iterations < SCRAM_USERS_ITERATIONS || iterations > INT32_MAX))
-        tool_usage(t, "--iterations must be at least %d", SCRAM_USERS_ITERATIONS);
+    else if (GIVEN("iterations") &&
+             (iterations < SCRAM_USERS_ITERATIONS || iterations > SCRAM_ITERATIONS_MAX))
+        tool_usage(t, "--iterations must be from %d to %d", SCRAM_USERS_ITERATIONS, SCRAM_ITERATIONS_MAX);
     else if (GIVEN("mechanism"))
         (void)scram_users_parse_mechanism(t, flag_text(&t->flags, "mechanism"));
     return !t->ended;

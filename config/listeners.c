@@ -513,18 +513,6 @@ static bool read_advertised_addresses(struct config *c, char *why, size_t why_si
     return true;
 }
 
-bool config_listeners_resolve(struct config *c, char *why, size_t why_size)
-{
-    if (!read_listeners(c, why, why_size) || !read_voters(c, why, why_size))
-        return false;
-    read_listener_limits(c);
-    if (!read_advertised_addresses(c, why, why_size))
-        return false;
-    c->controllers =
-        (struct config_peers){.protocol = "PLAINTEXT", .mechanism = C_sasl_mechanism_controller_protocol};
-    return choose_broker_listener(c, why, why_size) && choose_controller_listener(c, why, why_size);
-}
-
 /* Returns the host that the settings give for reaching the listener. Returns NULL if the listener is on every
  * address, and advertised.listeners names no host. */
 static const char *given_host(const struct config_listener *l)
@@ -533,6 +521,33 @@ static const char *given_host(const struct config_listener *l)
     const bool is_every_address = !*host || strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0;
 
     return is_every_address ? NULL : host;
+}
+
+/* With cluster.nodes, a controller listener without a host is advertised as this node's entry in that list.
+ * The machine's own name may be unknown to the other nodes, or missing from the node's certificate. */
+static void advertise_own_entry(struct config *c)
+{
+    const struct config_voter *own = NULL;
+
+    for (int i = 0; i < c->n_voters && config_list(c, C_cluster_nodes).n > 0; i++)
+        if (c->voters[i].id == config_int(c, C_node_id))
+            own = &c->voters[i];
+    for (int i = 0; own && i < c->n_listeners; i++)
+        if (c->listeners[i].controller && !given_host(&c->listeners[i]))
+            c->listeners[i].advertised_host = own->host;
+}
+
+bool config_listeners_resolve(struct config *c, char *why, size_t why_size)
+{
+    if (!read_listeners(c, why, why_size) || !read_voters(c, why, why_size))
+        return false;
+    read_listener_limits(c);
+    if (!read_advertised_addresses(c, why, why_size))
+        return false;
+    advertise_own_entry(c);
+    c->controllers =
+        (struct config_peers){.protocol = "PLAINTEXT", .mechanism = C_sasl_mechanism_controller_protocol};
+    return choose_broker_listener(c, why, why_size) && choose_controller_listener(c, why, why_size);
 }
 
 bool config_needs_machine_name(const struct config *c)

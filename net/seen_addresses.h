@@ -31,6 +31,8 @@ struct seen_addresses {
         _Atomic uint64_t ip[2];
         _Atomic int64_t until;
     } slots[SEEN_ADDRESSES_MAX];
+    /* Bit N is set once node N has named another address than the settings have for it (peer/dial.h). */
+    _Atomic uint64_t moved_nodes;
 };
 
 void seen_addresses_add(struct seen_addresses *s, const struct seen_address *a);

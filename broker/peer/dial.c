@@ -4,7 +4,9 @@
 #include "base/trace.h"
 #include "broker/request/listener_security.h"
 #include "net/client/client_security.h"
+#include "net/seen_addresses.h"
 #include <stdio.h>
+#include <strings.h>
 
 enum err dial_read_credentials(const struct node *node, const struct config *c, enum dial_to to, char *why,
                                size_t why_size, struct client_security **out)
@@ -76,10 +78,11 @@ const struct endpoint *dial_broker_endpoint(const struct node *node, const struc
 }
 
 /* Returns the controller's registered endpoint for the first of controller.listener.names, or NULL. */
-static const struct endpoint *controller_endpoint(const struct net_loop *net, int32_t id)
+static const struct endpoint *controller_endpoint(const struct config *config, const struct image *image,
+                                                  int32_t id)
 {
-    const struct config_list names = config_list(net->node->config, C_controller_listener_names);
-    const struct image_controller *c = net->image ? image_controller(net->image, id) : NULL;
+    const struct config_list names = config_list(config, C_controller_listener_names);
+    const struct image_controller *c = image ? image_controller(image, id) : NULL;
 
     for (int i = 0; c && names.n > 0 && i < c->reg.n_endpoints; i++)
         if (slice_eq(c->reg.endpoints[i].name, SLICE(names.v[0])))
@@ -97,20 +100,74 @@ static const struct endpoint *broker_endpoint(const struct net_loop *net, int32_
 bool dial_find_address(const struct net_loop *net, enum dial_to to, int32_t id, struct slice *host,
                        uint16_t *port)
 {
-    int n;
-    const struct config_voter *voters = config_voters(net->node->config, &n);
-    const struct endpoint *e = to == DIAL_BROKERS ? broker_endpoint(net, id) : controller_endpoint(net, id);
+    const struct config_voter *listed = to == DIAL_CONTROLLERS ? dial_find_listed_voter(net->node, id) : NULL;
+    const struct endpoint *e = to == DIAL_BROKERS ? broker_endpoint(net, id)
+                                                  : controller_endpoint(net->node->config, net->image, id);
 
-    /* controller.quorum.voters counts before the controller's registration. */
-    for (int i = 0; to == DIAL_CONTROLLERS && i < n; i++)
-        if (voters[i].id == id) {
-            *host = SLICE(voters[i].host);
-            *port = voters[i].port;
-            return true;
-        }
+    if (listed) {
+        *host = SLICE(listed->host);
+        *port = listed->port;
+        return true;
+    }
     if (e) {
         *host = e->host;
         *port = e->port;
     }
     return e != NULL;
+}
+
+/* ---- voters that move to another machine ---- */
+
+bool dial_voters_may_move(const struct config *c)
+{
+    return config_list(c, C_cluster_nodes).n > 0;
+}
+
+/* Returns the node's bit in seen_addresses.moved_nodes. An id from cluster.nodes has one digit. */
+static uint64_t moved_bit(int32_t id)
+{
+    return id >= 0 && id < 64 ? UINT64_C(1) << id : 0;
+}
+
+void dial_note_voter_moved(const struct node *node, int32_t id)
+{
+    atomic_fetch_or(&node->seen_addresses->moved_nodes, moved_bit(id));
+}
+
+const struct config_voter *dial_find_listed_voter(const struct node *node, int32_t id)
+{
+    int n;
+    const struct config_voter *voters = config_voters(node->config, &n);
+
+    if (node->seen_addresses && (atomic_load(&node->seen_addresses->moved_nodes) & moved_bit(id)))
+        return NULL;
+    for (int i = 0; i < n; i++)
+        if (voters[i].id == id)
+            return &voters[i];
+    return NULL;
+}
+
+bool dial_registered_controller(const struct config *c, const struct image *image, int32_t id,
+                                char to[DIAL_TEXT_MAX])
+{
+    const struct endpoint *e = controller_endpoint(c, image, id);
+
+    if (!e || e->host.len > DIAL_HOST_MAX)
+        return false;
+    dial_format_address(to, e->host, e->port);
+    return true;
+}
+
+void dial_own_controller(const struct config *c, char to[DIAL_TEXT_MAX])
+{
+    int n;
+    const struct config_listener *l = config_listeners(c, &n);
+
+    to[0] = '\0';
+    for (int i = 0; i < n; i++) {
+        const struct slice host = SLICE(config_advertised_host(c, &l[i]));
+
+        if (strcasecmp(l[i].name, config_controller_listener(c)) == 0 && host.len <= DIAL_HOST_MAX)
+            dial_format_address(to, host, l[i].advertised_port ?: l[i].port);
+    }
 }

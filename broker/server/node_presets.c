@@ -430,14 +430,21 @@ static bool add_cluster_presets(struct presets_builder *builder)
  * set_error(). */
 static const char *own_address(struct presets_builder *builder)
 {
+    bool are_all_gone = true;
+
     for (int i = 0; i < builder->n; i++) {
         struct addr to, from;
         int n;
+        const enum err err = addr_resolve(builder->io, builder->v[i].host, builder->v[i].port, &to, 1, &n);
 
-        if (addr_resolve(builder->io, builder->v[i].host, builder->v[i].port, &to, 1, &n) == E_OK &&
-            addr_local_for_peer(builder->io, &to, &from) == E_OK)
+        if (!err && addr_local_for_peer(builder->io, &to, &from) == E_OK)
             return ip_string(builder, &from);
+        are_all_gone &= err == E_NOENT;
     }
+    /* The listed machines may all have been replaced. A broker that has joined before finds their successors
+     * in its copy of the metadata. */
+    if (are_all_gone && stored_node_id(builder) > 0 && strcmp(public_address(builder), "localhost") != 0)
+        return public_address(builder);
     set_error(builder, "cluster.join: %s can't be resolved", builder->v[0].host);
     builder->out->error.temporary = true;
     return NULL;

@@ -7,6 +7,7 @@
 #include "broker/api/handlers.h"
 #include "broker/control/controller/control.h"
 #include "broker/control/voters/metadata_fetch_server.h"
+#include "broker/peer/dial.h"
 #include "metadata/topic_name.h"
 #include "proto/schema/DescribeQuorum.h"
 #include "proto/uuid.h"
@@ -133,24 +134,21 @@ static void add_endpoint(const struct node *node, const struct config_voter *at,
     to->listeners.v[0].port = at->port;
 }
 
-/* Adds the voters' endpoints: from controller.quorum.voters, or else from their registrations. */
+/* Adds the voters' endpoints: from controller.quorum.voters, or else from their registrations. With cluster.nodes the registration comes first, because that list may name a voter's former or future machine. */
 static void add_nodes(const struct image *tip, const struct node *node, const struct quorum_view *v,
                       struct ctl_out *o, struct DescribeQuorumResponse *out)
 {
     const struct config_voter own = own_endpoint(node);
-    int n;
-    const struct config_voter *of_settings = config_voters(node->config, &n);
 
     PROTO_ARRAY_NEW(o->arena, DescribeQuorumResponse_Node, out->nodes, v->n_voters);
     out->nodes.n = 0;
     for (int i = 0; i < v->n_voters; i++) {
         struct DescribeQuorumResponse_Node *to = &out->nodes.v[out->nodes.n++];
-        const struct config_voter *at = NULL;
+        const struct config_voter *at = dial_find_listed_voter(node, v->voters[i]);
 
         to->node_id = v->voters[i];
-        for (int k = 0; k < n; k++)
-            if (of_settings[k].id == to->node_id)
-                at = &of_settings[k];
+        if (dial_voters_may_move(node->config) && add_registered_endpoints(tip, to->node_id, o->arena, to))
+            continue;
         if (at)
             add_endpoint(node, at, o->arena, to);
         else if (!add_registered_endpoints(tip, to->node_id, o->arena, to) && to->node_id == node->id)

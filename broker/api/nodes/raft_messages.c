@@ -112,6 +112,17 @@ static bool is_peer_connected(const struct transport_peer *p)
     return false;
 }
 
+/* Returns true if the hello comes from a machine that the peer has left, and that runs 0.4.0. Such a node
+ * never notices that it has a successor, so it would lock the successor out at the successor's next restart. */
+static bool is_from_former_machine(const struct transport_peer *p, const struct RaftHelloRequest *in)
+{
+    const struct peer_address *now = &p->addresses[ADDRESS_FROM_SETTINGS];
+    const bool has_moved = p->is_confirmed && !dial_find_listed_voter(p->transport->node, p->node);
+    const bool is_elsewhere = in->port != now->port || !slice_eq(in->host, now->host);
+
+    return has_moved && is_elsewhere && !in->is_listed && !uuid_eq(p->directory_id, in->directory_id);
+}
+
 /* Finds or adds the peer that has sent a hello; *peer is NULL if the sender is this node itself. A known node
  * may come back with a new directory, but not while it is still connected with the old one. */
 static enum err peer_check(struct request *r, struct transport_peer **peer, const char **why)
@@ -131,6 +142,10 @@ static enum err peer_check(struct request *r, struct transport_peer **peer, cons
     if (!p) {
         *why = arena_printf(&r->arena, "there are %d other controllers already", RAFT_PEERS_MAX);
         return E_INVALID_REQUEST;
+    }
+    if (is_from_former_machine(p, in)) {
+        *why = arena_printf(&r->arena, "another machine is node %d now", p->node);
+        return E_INVALID_VOTER_KEY;
     }
     if (p->known && !uuid_eq(p->directory_id, in->directory_id) && is_peer_connected(p)) {
         transport_peer_verify(p);
@@ -168,6 +183,8 @@ static void accept_hello(struct request *r, struct transport_peer *p)
 
     (void)peer_address_set(p, ADDRESS_FROM_ITSELF, hello->host.len ? hello->host : SLICE(peer_ip_text(r)),
                            hello->port);
+    if (hello->is_listed)
+        peer_address_confirm(p, hello->host, hello->port);
     if (is_identity_query(r)) {
         transport_peer_connect(p);
         return;

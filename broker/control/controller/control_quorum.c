@@ -400,10 +400,14 @@ static struct voter_endpoint find_voter_endpoint(void *arg, int32_t node)
 
 static void on_voter_address(void *arg, int32_t node, const struct voter_endpoint *endpoint)
 {
-    const struct control *c = arg;
+    struct control *c = arg;
+    /* All machines in cluster.join may have been replaced since this broker has joined. */
+    const bool has_joined = config_list(c->settings.config, C_cluster_join).n > 0;
 
     if (c->transport)
         raft_transport_set_address(c->transport, node, SLICE(endpoint->host), endpoint->port);
+    else if (has_joined && !c->ending)
+        metadata_fetch_add_voter(get_fetch_client(c), node, endpoint);
 }
 
 /* ---- start and stop ---- */

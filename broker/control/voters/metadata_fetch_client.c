@@ -20,7 +20,7 @@
  * 7. A controller doesn't follow Kafka's voters: the two kinds can't form one quorum.
  * 8. The leader's known address is kept until a request to it fails, because the address in a response may be
  *    unreachable from here. Nothing replaces an address from controller.quorum.voters: heartbeats and
- *    forwarded requests go there too (peer/dial.h).
+ *    forwarded requests go there too. An entry of cluster.nodes may be replaced (peer/dial.h).
  * 9. One voter's failure is no problem while another serves, as in a rolling restart. So failures are logged
  *    only when no voter has served for WARN_AFTER_MS, and then once for each voter. */
 #include "broker/control/voters/metadata_fetch_client.h"
@@ -120,15 +120,9 @@ static int source_index(const struct metadata_fetch_client *f, int32_t node)
     return -1;
 }
 
-static bool is_configured_voter(const struct metadata_fetch_client *f, int32_t node)
+static bool has_fixed_address(const struct metadata_fetch_client *f, int32_t node)
 {
-    int n;
-    const struct config_voter *v = config_voters(f->node->config, &n);
-
-    for (int i = 0; i < n; i++)
-        if (v[i].id == node)
-            return true;
-    return false;
+    return !dial_voters_may_move(f->node->config) && dial_find_listed_voter(f->node, node);
 }
 
 static void source_init(struct metadata_fetch_client *f, int index, int32_t node, const char *at)
@@ -160,7 +154,7 @@ static void source_set_address(struct metadata_fetch_client *f, int32_t node, st
     const bool is_other_node = node >= 0 && node != f->node->id;
     const bool is_valid = port > 0 && port <= UINT16_MAX && host_is_plain(host);
 
-    if (!is_other_node || !is_valid || is_configured_voter(f, node))
+    if (!is_other_node || !is_valid || has_fixed_address(f, node))
         return;
     dial_format_address(at, host, (uint16_t)port);
     if (known < 0) {
@@ -172,7 +166,7 @@ static void source_set_address(struct metadata_fetch_client *f, int32_t node, st
 }
 
 /* Adds the controllers that the Raft transport knows, or, on a node without one, those that have registered.
- * A node with controller.quorum.voters uses only that list. */
+ * A node with controller.quorum.voters uses only that list, unless the list comes from cluster.nodes. */
 static void add_sources_from_metadata(struct metadata_fetch_client *f)
 {
     struct config_list names = config_list(f->node->config, C_controller_listener_names);
@@ -181,7 +175,7 @@ static void add_sources_from_metadata(struct metadata_fetch_client *f)
     const struct image_controller *c;
     int n;
 
-    if (config_voters(f->node->config, &n) && n > 0)
+    if (config_voters(f->node->config, &n) && n > 0 && !dial_voters_may_move(f->node->config))
         return;
     n = f->transport ? raft_transport_addresses(f->transport, known) : 0;
     for (int i = 0; i < n; i++)
@@ -210,6 +204,32 @@ static void add_sources_from_settings(struct metadata_fetch_client *f)
     }
     for (int i = 0; i < servers.n && n == 0; i++)
         source_add(f, -2 - i, servers.v[i]);
+}
+
+struct voter_message {
+    struct msg msg;
+    struct metadata_fetch_client *fetch_client;
+    int32_t node;
+    struct voter_endpoint endpoint;
+};
+
+static void add_source_from_log(struct msg *msg)
+{
+    struct voter_message *m = container_of(msg, struct voter_message, msg);
+    struct metadata_fetch_client *f = m->fetch_client;
+
+    if (source_index(f, m->node) < 0)
+        source_set_address(f, m->node, SLICE(m->endpoint.host), m->endpoint.port);
+    heap_free(f->node->heap, m);
+}
+
+void metadata_fetch_add_voter(struct metadata_fetch_client *f, int32_t node,
+                              const struct voter_endpoint *endpoint)
+{
+    struct voter_message *m = heap_alloc(f->node->heap, sizeof(*m));
+
+    *m = (struct voter_message){.fetch_client = f, .node = node, .endpoint = *endpoint};
+    loop_post(f->net, &m->msg, add_source_from_log);
 }
 
 /* Returns the index of the source to ask: the leader, or else the source that responded last, or else the
@@ -540,7 +560,7 @@ static void start_snapshot_fetch(struct msg *msg)
     int at = source_index(f, p->from);
     struct FetchSnapshotRequest *in = snapshot_fetch_request(&p->arena, &me, p->id, p->at, max_bytes);
 
-    if (at < 0) {
+    if (at < 0 || dial_voters_may_move(f->node->config)) {
         add_sources_from_metadata(f);
         at = source_index(f, p->from);
     }

@@ -40,6 +40,10 @@ struct metadata_fetch_client *metadata_fetch_client_start(struct node *node, str
                                                           const struct uuid *directory_id,
                                                           struct raft_transport *transport,
                                                           const struct metadata_fetch_ops *ops);
+/* Tells the client the address that this node's own copy of the log has for a voter. The client uses the
+ * address unless it knows one for that voter already. */
+void metadata_fetch_add_voter(struct metadata_fetch_client *f, int32_t node,
+                              const struct voter_endpoint *endpoint);
 void metadata_fetch_log(struct metadata_fetch_client *f, int64_t offset, int32_t epoch);
 /* Fetches the piece of the metadata snapshot `id` that begins at byte `at`. The callback ops.piece gets the
  * result. `from` says which node to ask: either a voter's node id, or the field `node` of the struct

@@ -6,7 +6,10 @@
  *    with nodes that don't exist.
  * 3. If addresses are missing, this node asks a bootstrap server or a connected controller for them. One such
  *    request is in progress at a time, on a connection of its own, and after a back-off.
- *    Nothing is asked while every voter is connected or has an address in the settings. */
+ *    Nothing is asked while every voter is connected or has an address in the settings.
+ * 4. An entry of cluster.nodes may be outdated (peer/dial.h). The peer's hello confirms or replaces the
+ *    entry. Until then, the entry and the address from the metadata log are tried in turn, so that two nodes
+ *    find each other even if both have outdated lists. */
 #include "broker/control/voters/raft_transport_internal.h"
 #include "proto/schema/RaftHello.h"
 
@@ -80,6 +83,26 @@ bool peer_address_set(struct transport_peer *p, enum address_source source, stru
     return true;
 }
 
+/* Rule 4. */
+void peer_address_confirm(struct transport_peer *p, struct slice host, uint16_t port)
+{
+    struct raft_transport *l = p->transport;
+
+    if (!dial_voters_may_move(l->node->config) || !p->addresses[ADDRESS_FROM_SETTINGS].port || l->ending)
+        return;
+    p->is_confirmed = true;
+    if (!peer_address_set(p, ADDRESS_FROM_SETTINGS, host, port))
+        return;
+    dial_note_voter_moved(l->node, p->node);
+    channel_cancel(l->messages, p->node); /* an attempt at the old address may wait for its timeout */
+}
+
+/* Returns true if the peer may have left the address that the settings have for it (rule 4). */
+static bool may_have_moved(const struct transport_peer *p)
+{
+    return dial_voters_may_move(p->transport->node->config) && !p->is_confirmed;
+}
+
 /* Finds the address in the peer's registration. */
 static bool registered_address(const struct transport_peer *p, struct peer_address *out)
 {
@@ -107,7 +130,13 @@ bool peer_address_find(const struct transport_peer *p, struct peer_address *out,
 
     *from_others = false;
     if (p->addresses[ADDRESS_FROM_SETTINGS].port) {
-        *out = p->addresses[ADDRESS_FROM_SETTINGS];
+        const struct peer_address *listed = &p->addresses[ADDRESS_FROM_SETTINGS];
+        const struct peer_address *other = &p->addresses[ADDRESS_FROM_OTHERS];
+        const bool is_same = other->port == listed->port && slice_eq(other->host, listed->host);
+        const bool has_alternative = may_have_moved(p) && other->port && !is_same;
+
+        *from_others = has_alternative && p->tries % 2 == 1;
+        *out = *from_others ? *other : *listed;
         return true;
     }
     if (p->addresses[ADDRESS_FROM_ITSELF].port)
@@ -157,10 +186,18 @@ int raft_transport_addresses(const struct raft_transport *l, struct controller_a
 
 /* ---- hellos ---- */
 
+/* Returns this node's entry in cluster.nodes, or NULL without that setting. */
+static const struct config_voter *own_entry(const struct raft_transport *l)
+{
+    return dial_voters_may_move(l->node->config) ? dial_find_listed_voter(l->node, l->node->id) : NULL;
+}
+
 /* Returns the host at which peers reach this node. It is empty if the node listens on all addresses and
  * advertises none. */
 static struct slice own_host(const struct raft_transport *l)
 {
+    if (own_entry(l))
+        return SLICE(own_entry(l)->host);
     if (!l->own)
         return SLICE("");
     const char *host = l->own->advertised_host[0] ? l->own->advertised_host : l->own->host;
@@ -170,6 +207,8 @@ static struct slice own_host(const struct raft_transport *l)
 
 static uint16_t own_port(const struct raft_transport *l)
 {
+    if (own_entry(l))
+        return own_entry(l)->port;
     if (!l->own)
         return 0;
     return l->own->advertised_port ? l->own->advertised_port : l->own->port;
@@ -185,12 +224,14 @@ void raft_hello_fill(const struct raft_transport *l, int32_t node, struct RaftHe
     out->voter_id = node;
     out->host = own_host(l);
     out->port = own_port(l);
+    out->is_listed = own_entry(l) != NULL;
 }
 
 void known_controllers_fill(const struct raft_transport *l, struct arena *a, struct RaftHelloResponse *out)
 {
     out->node_id = l->node->id;
     out->directory_id = l->directory_id;
+    out->is_listed = own_entry(l) != NULL;
     PROTO_ARRAY_NEW(a, RaftHelloResponse_Controller, out->controllers, l->n + 1);
     out->controllers.v[0] = (struct RaftHelloResponse_Controller){l->node->id, own_host(l), own_port(l)};
     out->controllers.n = 1;
@@ -199,7 +240,9 @@ void known_controllers_fill(const struct raft_transport *l, struct arena *a, str
         bool from_others;
 
         /* An address that this node only has from others isn't passed on, so a wrong address can't
-         * circulate. */
+         * circulate. Nor is an entry of cluster.nodes that may be outdated. */
+        if (may_have_moved(l->peers[i]) && l->peers[i]->state != TRANSPORT_PEER_CONNECTED)
+            continue;
         if (peer_address_find(l->peers[i], &at, &from_others) && !from_others)
             out->controllers.v[out->controllers.n++] =
                 (struct RaftHelloResponse_Controller){l->peers[i]->node, at.host, at.port};
@@ -217,6 +260,8 @@ void known_controllers_learn(struct raft_transport *l, const struct RaftHelloRes
         /* A node that names no host of its own is at the host where it was just reached. */
         const struct slice at = itself && c->host.len == 0 ? host : c->host;
 
+        if (p && itself && out->is_listed)
+            peer_address_confirm(p, c->host, c->port);
         if (!p || !p->wanted || !peer_address_set(p, source, at, c->port))
             continue;
         changed = true;

@@ -14,7 +14,7 @@
  * Address: a peer's address comes from controller.quorum.voters first, then from the peer's own hello, from
  *          its registration, and from what other controllers say. While a voter can't be reached, this node
  *          asks for that voter's address: it asks all connected controllers, and those in
- *          controller.quorum.bootstrap.servers.
+ *          controller.quorum.bootstrap.servers. With cluster.nodes, the peer's own hello comes first.
  * Loop:    functions and callbacks run on the control loop. An incoming connection moves to net[0] with its
  *          hello, so one loop sees both directions of each peer.
  * Memory:  raft_transport_send() copies the bytes. At most RAFT_TRANSPORT_MESSAGES messages, with

@@ -12,7 +12,7 @@
 
 /* From where this node can learn another controller's address, the most trusted source first. */
 enum address_source {
-    ADDRESS_FROM_SETTINGS, /* controller.quorum.voters */
+    ADDRESS_FROM_SETTINGS, /* controller.quorum.voters, or the peer's own entry in cluster.nodes */
     ADDRESS_FROM_ITSELF,   /* the controller's own RaftHello request or registration */
     ADDRESS_FROM_OTHERS,   /* another controller, or an administrator's request */
     ADDRESS_SOURCES
@@ -45,10 +45,11 @@ struct transport_peer {
     /* The failed attempts to connect since this peer was last connected or heard from. Each attempt tries
      * another of the addresses. */
     int tries;
-    bool from_others; /* the last attempt to connect used an address that other controllers gave */
-    bool wanted;      /* the peer is a voter, or the settings name it */
-    bool refused;     /* the peer's port refused the last attempt to connect */
-    bool dead;        /* the peer was reported as dead */
+    bool is_confirmed; /* ADDRESS_FROM_SETTINGS comes from the peer's own cluster.nodes */
+    bool from_others;  /* the last attempt to connect used an address that other controllers gave */
+    bool wanted;       /* the peer is a voter, or the settings name it */
+    bool refused;      /* the peer's port refused the last attempt to connect */
+    bool dead;         /* the peer was reported as dead */
     /* The incoming connections on which the peer has sent a RaftHello to this node: a list of struct
      * inbound_connection. */
     struct list inbound;
@@ -107,6 +108,9 @@ struct transport_peer *transport_peer_add(struct raft_transport *l, int32_t node
 /* Stores an address of the peer, with the address's source. Ignores an address to which no connection is
  * possible. Returns true if the address is new. */
 bool peer_address_set(struct transport_peer *p, enum address_source source, struct slice host, uint16_t port);
+/* Stores the address that the peer has for itself in cluster.nodes, in place of this node's entry for the
+ * peer. */
+void peer_address_confirm(struct transport_peer *p, struct slice host, uint16_t port);
 /* Puts the peer's address that is to be tried next into *out, or returns false if no address is known.
  * *from_others is set if other controllers gave that address. The host is valid only until the loop's current
  * callback returns. */

@@ -25,7 +25,7 @@ struct identity_query {
     struct forming *forming;
     struct machine *machine;
     int32_t node; /* the node id that the machine must have; -1 for any */
-    char name[DIAL_TEXT_MAX], cluster_id[64], text[400], holder[DIAL_TEXT_MAX];
+    char name[DIAL_TEXT_MAX], cluster_id[64], text[400], holder[DIAL_TEXT_MAX], predecessor[DIAL_TEXT_MAX];
     struct channel *channel; /* not shared, so that node_call_error_text() is about this machine */
     struct node_call call;
     struct NodeIdentityRequest in;
@@ -266,6 +266,19 @@ static bool is_foreign_pod(struct identity_query *query, const struct NodeIdenti
            !strstr(arena_str(&query->arena, out->voters), arena_printf(&query->arena, "@%s", query->name));
 }
 
+/* Returns the address of the voter with this node's id if that voter is another machine, or else NULL. */
+static const char *read_predecessor(struct identity_query *query, const struct NodeIdentityResponse *out)
+{
+    const struct config *c = query->forming->node.config;
+    char own[DIAL_TEXT_MAX];
+
+    dial_own_controller(c, own);
+    if (!dial_voters_may_move(c) || out->voter.len == 0 || slice_is_caseless(out->voter, own))
+        return NULL;
+    snprintf(query->predecessor, sizeof(query->predecessor), "%.*s", STR(out->voter));
+    return query->predecessor;
+}
+
 /* Derives the machine's state from its response. */
 static void read_identity(struct identity_query *query, const struct NodeIdentityResponse *out)
 {
@@ -274,6 +287,7 @@ static void read_identity(struct identity_query *query, const struct NodeIdentit
     char why[sizeof(query->text)];
 
     m->loaded = out->loaded;
+    m->predecessor = read_predecessor(query, out);
     m->holder = NULL;
     if (out->holder.p) {
         snprintf(query->holder, sizeof(query->holder), "%.*s", STR(out->holder));

@@ -17,6 +17,8 @@
  *    a second cluster.
  * 4. The cluster id alone doesn't make a node a voter. The quorum decides that (quorum/initial_voters.h,
  *    membership.c).
+ * 5. With cluster.nodes, a node waits while a machine with another name has the vote of its id, until the
+ *    operator has given that machine up (control/controller/auto_join.h).
  *
  * Loop:   forming has two loops and a thread pool of its own. The callback `done` runs on one of these loops,
  *         which may block on the disk, after the last connection has closed.
@@ -52,6 +54,8 @@ struct machine {
     const char *problem;
     /* The address of another node that already uses this node's id; NULL if the machine knows of none. */
     const char *holder;
+    /* The address of another machine that has the vote of this node's id; NULL if the machine knows of none. */
+    const char *predecessor;
     /* True if the machine has loaded the cluster's metadata; before that, `holder` is always NULL. */
     bool loaded;
 };

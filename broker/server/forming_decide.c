@@ -21,6 +21,7 @@ static void decide_join(const struct machine *v, int n, int self, const struct m
                         struct forming_decision *out)
 {
     const char *holder = NULL;
+    const char *predecessor = NULL;
     bool loaded = false;
 
     for (int i = 0; i < n; i++) {
@@ -38,11 +39,18 @@ static void decide_join(const struct machine *v, int n, int self, const struct m
         loaded |= v[i].loaded;
         if (v[i].holder)
             holder = v[i].holder;
+        if (v[i].predecessor)
+            predecessor = v[i].predecessor;
     }
     if (holder) {
         set_decision(out, FORMING_REFUSE,
                      "another node of cluster %s, at %s, has this node's id; choose another with --node-id",
                      member->cluster_id, holder);
+    } else if (predecessor && self >= 0) {
+        set_decision(out, FORMING_WAIT,
+                     "waits, because the machine at %s is node %d. If that machine is lost for good, run "
+                     "`weir cluster replace %d --with %s`",
+                     predecessor, self + 1, self + 1, v[self].name);
     } else if (self < 0 && !loaded) {
         set_decision(out, FORMING_WAIT, "waits until the controllers of cluster %s have elected a leader",
                      member->cluster_id);

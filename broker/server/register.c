@@ -1,4 +1,5 @@
 /* Registers this node with its cluster, and asks for a controlled shutdown before a broker stops. */
+#include "broker/control/controller/auto_join.h"
 #include "broker/control/controller/controller_tasks.h"
 #include "broker/control/registration/log_reports.h"
 #include "broker/server/server_internal.h"
@@ -6,6 +7,7 @@
 #include "metadata/letter_case.h"
 #include "proto/schema/BrokerRegistration.h"
 #include "proto/schema/ControllerRegistration.h"
+#include <stdio.h>
 
 /* With port 0 in the settings, the node advertises the port that the system has chosen. */
 static uint16_t advertised_port_of(const struct listener_open *o)
@@ -177,11 +179,28 @@ void server_registration_new(struct server *s)
     s->node.log_inbox = log_reports_inbox(s->node.log_reports);
 }
 
+bool server_check_place(struct server *s)
+{
+    char other[DIAL_TEXT_MAX], message[sizeof(s->why_text)];
+
+    if (!is_place_taken(&s->node, &s->log_dirs.metadata.meta.directory_id, other))
+        return true;
+    snprintf(
+        message, sizeof(message),
+        "the machine at %s is node %d now, so this machine can't be that node. If that machine has replaced "
+        "this one, keep this one off. If this one is to replace it, run `weir cluster replace` first",
+        other, s->node.id);
+    server_fail_with_message(s, E_INVALID_CONFIG, message);
+    return false;
+}
+
 void server_register(struct server *s, struct msg *call)
 {
     const bool controls = config_is_controller(s->node.config);
 
     s->waiting_stage = call;
+    if (!server_check_place(s))
+        return;
     if (s->serves)
         build_broker_registration(s);
     if (controls)

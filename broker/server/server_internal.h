@@ -153,6 +153,9 @@ void server_registration_new(struct server *s);
 /* Reports the directories in cordoned.log.dirs to the controller, if they differ from those that the metadata
  * has for this broker. */
 void server_report_cordoned(struct server *s, const struct image *image);
+/* Stops the node and returns false if another machine has taken this node's place in cluster.nodes. This node
+ * must not register then, because that would take the replicas away from the other machine. */
+bool server_check_place(struct server *s);
 /* A stage of the start: registers the node with the controller, and completes `call` once the node may
  * serve. */
 void server_register(struct server *s, struct msg *call);

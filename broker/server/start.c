@@ -251,6 +251,8 @@ static void on_quorum_lost(void *arg, bool is)
 
 static void on_published(void *arg, const struct image *image)
 {
+    if (!server_check_place(arg))
+        return;
     registration_set_image(((struct server *)arg)->registration, image);
     server_report_cordoned(arg, image);
 }

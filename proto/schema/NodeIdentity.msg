@@ -2,7 +2,8 @@
 # Request: Voters is controller.quorum.voters of the node that asks; it is empty if that node won't vote. Clients connect to
 # that node at Host and Port.
 # Response: ClusterId is empty if the node that responds belongs to no cluster yet. Loaded is true if it knows all registered
-# nodes. Holder is the host:port of another node that already uses the requested NodeId.
+# nodes. Holder is the host:port of another node that already uses the requested NodeId. Voter is the registered host:port of the
+# controller with that id, unless it is certain that this controller has no vote.
 api NodeIdentity key=28680 versions=0 flexible=0+ listeners=controller
 
 request
@@ -18,3 +19,4 @@ response
     Voters     string   0+
     Loaded     bool     0+
     Holder     string?  0+  default=null
+    Voter      string   0+  tag=0

@@ -177,6 +177,7 @@ void cmd_cluster(struct tool *t)
             actions[i].run(t);
         return;
     }
-    tool_usage(t, "cluster needs one of cluster-id, list-endpoints, api-versions, resize, unregister and "
-                  "unregister-controller");
+    tool_usage(
+        t, "cluster needs one of cluster-id, list-endpoints, api-versions, replace, resize, unregister and "
+           "unregister-controller");
 }

@@ -2,6 +2,7 @@
  * another node of that cluster already uses its node id (server/forming.h). */
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
+#include "broker/control/controller/control.h"
 #include "broker/peer/dial.h"
 #include "proto/schema/NodeIdentity.h"
 
@@ -38,6 +39,24 @@ static struct slice controller_with_id(struct request *r, int32_t id)
     return c && c->reg.n_endpoints > 0 ? endpoint_text(r, &c->reg.endpoints[0]) : SLICE_NULL;
 }
 
+/* Names the machine that has the vote of the requester's id. A removal of that voter counts only when it has
+ * committed, so that the requester finds the removal when it copies the log. */
+static void respond_with_voter(struct msg *call)
+{
+    const struct control_query *query = container_of(call, struct control_query, call);
+    const struct quorum_view *v = &query->view;
+    struct request *r = query->request;
+    const struct NodeIdentityRequest *in = r->in;
+    struct NodeIdentityResponse *out = r->out;
+    const bool may_vote = quorum_view_voter(v, in->node_id) >= 0 || v->committed < v->end;
+    char at[DIAL_TEXT_MAX];
+
+    if (may_vote && v->kraft_version > 0 &&
+        dial_registered_controller(r->net->node->config, r->net->image, in->node_id, at))
+        out->voter = arena_copy(&r->arena, SLICE(at));
+    request_respond(r);
+}
+
 void node_identity(struct request *r)
 {
     const struct NodeIdentityRequest *in = r->in;
@@ -57,5 +76,8 @@ void node_identity(struct request *r)
         out->holder = broker_with_id(r, in);
     if (out->loaded && !out->holder.p && in->voters.len == 0)
         out->holder = controller_with_id(r, in->node_id);
-    request_respond(r);
+    if (out->loaded && in->voters.len > 0)
+        control_query_quorum(r, respond_with_voter);
+    else
+        request_respond(r);
 }

@@ -4,6 +4,7 @@
 #include "broker/control/controller/control.h"
 #include "proto/schema/AddRaftVoter.h"
 #include "proto/schema/RemoveRaftVoter.h"
+#include <strings.h>
 
 enum { CALL_MS = 5000 };
 
@@ -107,6 +108,32 @@ bool is_voter_in_settings(const struct node *node)
     return false;
 }
 
+/* Returns true if this node has cluster.nodes, and the controller with its id has registered with another
+ * address, which is written to `at`. */
+static bool is_registered_elsewhere(const struct node *node, char at[DIAL_TEXT_MAX])
+{
+    char own[DIAL_TEXT_MAX];
+
+    if (!dial_voters_may_move(node->config) ||
+        !dial_registered_controller(node->config, control_image(node->control), node->id, at))
+        return false;
+    dial_own_controller(node->config, own);
+    return strcasecmp(at, own) != 0;
+}
+
+bool is_place_taken(const struct node *node, const struct uuid *directory_id, char at[DIAL_TEXT_MAX])
+{
+    if (!is_registered_elsewhere(node, at))
+        return false;
+    const struct quorum_view v = control_quorum_view(node->control);
+    const int voter = quorum_view_voter(&v, node->id);
+
+    /* With fixed voters, no operator can remove the other machine, and the leader replaces its directory. */
+    if (voter < 0 || v.kraft_version == 0 || !v.observes)
+        return false;
+    return !uuid_eq(v.progress[voter].directory_id, *directory_id);
+}
+
 bool auto_join_wants_vote(const struct auto_join *j, const struct quorum_view *v)
 {
     return !v->removed || (j->is_expected && !j->has_voted);
@@ -122,6 +149,10 @@ static bool should_join(struct auto_join *j, const struct quorum_view *v, int vo
         j->has_voted |= v->progress[voter].votes;
         return false;
     }
+    /* This node registers first, unless its place is taken. So a voter's registration names the machine that
+     * has the vote. */
+    if (is_registered_elsewhere(j->node, (char[DIAL_TEXT_MAX]){0}))
+        return false;
     j->is_expected |= voter >= 0;
     return v->observes && auto_join_wants_vote(j, v);
 }

@@ -9,6 +9,10 @@
  * the cluster still counts on it. The cluster counts on it if controller.quorum.voters names it, or if the
  * voters include its node id.
  *
+ * With cluster.nodes, a node removes only an old entry of its own machine. If the voter with its id is
+ * another machine, that machine may return, or may be this machine's successor. So an operator must decide,
+ * with `weir cluster replace`.
+ *
  * Loop:   the control loop.
  * Memory: one request at a time. */
 #pragma once
@@ -25,6 +29,9 @@ struct auto_join *auto_join_new(struct node *node, struct loop *control, struct 
  * removed from the voters, and must not ask to join again. */
 bool auto_join_wants_vote(const struct auto_join *j, const struct quorum_view *v);
 bool is_voter_in_settings(const struct node *node);
+/* Returns true if this node has cluster.nodes, and the voter with this node's id is another machine: it has
+ * another directory than `directory_id`, and has registered with another address, which is written to `at`. */
+bool is_place_taken(const struct node *node, const struct uuid *directory_id, char at[DIAL_TEXT_MAX]);
 /* Stops asking the active controller to make this node a voter. A request that is already in progress
  * continues until the caller calls controller_channel_stop(). */
 void auto_join_stop(struct auto_join *j);

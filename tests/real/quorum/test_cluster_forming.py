@@ -156,7 +156,7 @@ def test_single_node_grows_into_a_cluster(machines):
 
 
 def test_dead_machine_is_replaced_by_one_with_another_address(machines, tmp_path):
-    """The two surviving nodes restart one by one with the new address list. Then the new machine starts and becomes a voter."""
+    """The replacement also works if the two surviving nodes have restarted with the new address list, before the new machine has started."""
     first, second, third = machines.nodes
     cluster_id = machines.start()
     machines.wait_until_voters_can_change()
@@ -166,7 +166,8 @@ def test_dead_machine_is_replaced_by_one_with_another_address(machines, tmp_path
     for node in (second, first):
         node.stop()
         node.start()
+    machines.nodes[2].start(wait=False).wait_for_output("weir cluster replace 3")
+    second.weir("cluster replace 3 --yes", "--with", machines.addresses[2])
     assert machines.start() == cluster_id
-    machines.wait_for_third_voter()
     first.kill()
     machines.create_topic("new")

@@ -256,6 +256,7 @@ static const struct {
     {"metadata-quorum describe --replication --human-readable" CONTROLLER},
     {"metadata-quorum remove-controller --controller-id 1 --controller-directory-id " ID CONTROLLER},
     {"cluster resize 1 --dry-run" BROKER},
+    {"cluster replace 1 --with b --dry-run" BROKER},
     {"cluster cluster-id" BROKER},
     {"cluster list-endpoints" CONTROLLER},
     {"cluster unregister --id 1" BROKER},

@@ -193,3 +193,17 @@ TEST(forming, ends_with_a_signal_at_any_moment)
     CHECK(missed <= 1);
     heap_drop(settings.heap);
 }
+
+/* A machine doesn't take the place of a machine with another name by itself, and tells the operator how to allow that. */
+TEST(forming, a_machine_with_another_name_waits_for_the_operator)
+{
+    struct machine v[] = {
+        {.name = "a", .state = MACHINE_MEMBER, .cluster_id = "x", .loaded = true},
+        {.name = "b", .state = MACHINE_MEMBER, .cluster_id = "x", .loaded = true, .predecessor = "c"},
+        {.name = "d"}};
+
+    CHECK_EQ(decide(v, 3, 2).action, FORMING_WAIT);
+    CHECK(strstr(decide(v, 3, 2).why, "`weir cluster replace 3 --with d`"));
+    v[1].predecessor = NULL;
+    CHECK_EQ(decide(v, 3, 2).action, FORMING_JOIN);
+}

@@ -1,0 +1,259 @@
+/* `weir cluster replace ID --with HOST` gives up the machine of a node in cluster.nodes, so that a machine
+ * with another name can become that node. The command changes one thing: it removes the lost machine's vote.
+ * The new machine then joins by itself, as a node with an empty disk does (auto_join.h), and the command
+ * watches. So the same command continues after an interruption. */
+#include "base/text/text.h"
+#include "base/time.h"
+#include "proto/schema/DescribeQuorum.h"
+#include "proto/schema/RemoveRaftVoter.h"
+#include "tools/cli/commands.h"
+#include "tools/cli/screen.h"
+#include "tools/reassign/moves.h"
+
+/* clang-format off */
+const struct flag flags_cluster_replace[] = {
+    {"with", 0, FLAG_TEXT, "HOST[:PORT]", NULL, NULL, "the new machine, as it is written in its own cluster.nodes"},
+    {"timeout", 0, FLAG_NUMBER, "SECONDS", "86400", NULL, "stop waiting after this time; the new machine goes on copying"},
+    FLAG_DRY_RUN,
+    FLAG_YES,
+    FLAGS_CLIENT,
+    {0},
+};
+/* clang-format on */
+
+enum { CONTROLLER_PORT = 9093 };
+
+struct replacement {
+    struct tool *t;
+    int32_t id;
+    struct slice host; /* the new machine */
+    uint16_t port;
+    const char *lost;  /* the machine whose vote this run has removed, or NULL */
+    const char *found; /* the machine on which the node runs in the end */
+    struct waiting waiting;
+};
+
+static bool is_new_machine(const struct replacement *r, const struct view_voter *voter)
+{
+    return voter->port == r->port && slice_is_caseless(voter->host, arena_str(session_arena(r->t), r->host));
+}
+
+/* Returns an address as an entry of cluster.nodes. */
+static const char *entry_text(struct tool *t, struct slice host, uint16_t port)
+{
+    const bool is_ipv6 = host.len > 0 && memchr(host.p, ':', host.len);
+    const char *name = arena_printf(&t->arena, is_ipv6 ? "[%.*s]" : "%.*s", STR(host));
+
+    return port == CONTROLLER_PORT ? name : arena_printf(&t->arena, "%s:%u", name, port);
+}
+
+/* Returns the value of cluster.nodes with the new machine, or NULL after printing an error. */
+static const char *new_list(const struct replacement *r, const struct view *v)
+{
+    const int n = v->n_voters + (view_voter(v, r->id) ? 0 : 1);
+    const char *list = "";
+
+    for (int32_t id = 1; id <= n; id++) {
+        const struct view_voter *voter = view_voter(v, id);
+
+        if (id != r->id && !voter) {
+            tool_fail(
+                r->t,
+                "nothing was changed, because node %d is no voter. This command replaces one machine of "
+                "cluster.nodes at a time. A broker that has joined needs only its node.id on the new machine",
+                id);
+            return NULL;
+        }
+        const char *entry =
+            id == r->id ? entry_text(r->t, r->host, r->port) : entry_text(r->t, voter->host, voter->port);
+
+        list = arena_printf(&r->t->arena, "%s%s%s", list, id > 1 ? "," : "", entry);
+    }
+    return list;
+}
+
+/* ---- 1. give up the lost machine ---- */
+
+/* Counts the partitions that have a replica on the node, and none in sync on another node. */
+static int count_dependent_partitions(const struct view *v, int32_t id)
+{
+    int n = 0;
+
+    for (const struct view_partition *p = v->partitions; p < v->partitions + v->n_partitions; p++) {
+        const struct view_replica *own = view_replica(p, id);
+
+        n += own && view_count_in_sync(p) - own->in_sync == 0;
+    }
+    return n;
+}
+
+static bool confirm_removal(const struct replacement *r, const struct view *v, const struct view_voter *old)
+{
+    struct tool *t = r->t;
+    const struct view_broker *broker = view_broker(v, r->id);
+    const char *name = entry_text(t, old->host, old->port);
+    const int dependent = count_dependent_partitions(v, r->id);
+    const char *loss = "";
+
+    if (v->controller == r->id || (broker && !broker->fenced)) {
+        tool_fail(t, "nothing was changed, because node %d still runs, at %s. Stop it first", r->id, name);
+        return false;
+    }
+    if (dependent > 0)
+        loss = arena_printf(&t->arena, " Partitions without another replica in sync can lose records: %d.",
+                            dependent);
+    return screen_confirm(t, CONFIRM_REQUIRED,
+                          "%s will no longer be node %d, and its disks won't be used again.%s", name, r->id,
+                          loss);
+}
+
+/* Removes the voter with this directory. The directory ensures that a repeated request never removes the
+ * voter's successor. */
+static void remove_vote(const struct replacement *r, struct uuid directory_id)
+{
+    struct tool *t = r->t;
+    struct RemoveRaftVoterRequest *in = session_request(t, API_RemoveRaftVoter);
+
+    in->cluster_id = SLICE_NULL;
+    in->voter_id = r->id;
+    in->voter_directory_id = directory_id;
+    const struct RemoveRaftVoterResponse *out =
+        session_send(t, session_controller_route(t), API_RemoveRaftVoter, in);
+    const bool is_removed = out && (!out->error_code || out->error_code == err_wire(E_VOTER_NOT_FOUND));
+
+    if (out && !is_removed && !session_retry_if_leader_moved(t, out->error_code))
+        tool_fail(t, "the vote of node %d was not removed: %s", r->id,
+                  tool_error_text(t, out->error_code, out->error_message));
+}
+
+/* Reads the directory of the voter that is to be replaced. It is zero if the node is no voter. */
+static bool read_directory(const struct replacement *r, struct uuid *out)
+{
+    const char *why;
+    const struct DescribeQuorumResponse *quorum = view_describe_quorum(r->t, &why);
+
+    *out = (struct uuid){{0}};
+    if (!quorum) {
+        tool_fail(r->t, "the quorum can't be described: %s", why);
+        return false;
+    }
+    each (voter, quorum->topics.v[0].partitions.v[0].current_voters)
+        if (voter->replica_id == r->id)
+            *out = voter->replica_directory_id;
+    return true;
+}
+
+/* ---- 2. wait for the new machine ---- */
+
+/* Says what the replacement waits for. Returns NULL when the node runs, votes and is in sync. */
+static const char *awaited_step(const struct replacement *r, const struct view *v)
+{
+    struct arena *a = session_arena(r->t);
+    const struct view_voter *voter = view_voter(v, r->id);
+    const struct view_broker *broker = view_broker(v, r->id);
+    int behind = 0;
+
+    if (!broker || broker->fenced)
+        return arena_printf(a, "node %d has yet to start", r->id);
+    if (!voter || voter->caught_up_ms <= 0)
+        return arena_printf(a, "node %d has yet to become a voter", r->id);
+    for (const struct view_partition *p = v->partitions; p < v->partitions + v->n_partitions; p++) {
+        const struct view_replica *own = view_replica(p, r->id);
+
+        behind += own && !own->in_sync;
+    }
+    return behind > 0 ? arena_printf(a, "partitions that are still being copied: %d", behind) : NULL;
+}
+
+/* A failed request doesn't end the wait, because any node may restart during a copy of many hours. */
+static bool await_new_machine(struct replacement *r)
+{
+    struct view v;
+    const char *awaited;
+
+    do
+        awaited = view_poll(r->t, client_any(), &v) ?: awaited_step(r, &v);
+    while (awaited && waiting_continue(r->t, &r->waiting, awaited));
+    if (awaited)
+        return false;
+    waiting_end(r->t, &r->waiting);
+    const struct view_voter *voter = view_voter(&v, r->id);
+
+    r->found = entry_text(r->t, voter->host, voter->port);
+    if (!r->lost || strcmp(r->found, r->lost) != 0)
+        return true;
+    tool_fail(r->t,
+              "%s has returned, and is node %d again. Either keep it, or stop it and run this command again",
+              r->lost, r->id);
+    return false;
+}
+
+/* ---- the command ---- */
+
+static void replace(struct replacement *r)
+{
+    struct tool *t = r->t;
+    struct uuid directory_id;
+    struct view v;
+
+    /* The directory is read first. Afterwards it might be that of a new machine that has just got the vote. */
+    if (!read_directory(r, &directory_id))
+        return;
+    const char *why = view_poll(t, client_any(), &v);
+
+    if (why) {
+        tool_fail(t, "%s", why);
+        return;
+    }
+    const char *list = new_list(r, &v);
+    const struct view_voter *voter = view_voter(&v, r->id);
+    const bool has_old_voter = voter && !is_new_machine(r, voter);
+
+    if (!list)
+        return;
+    rows_printf(&t->rows, "The new machine needs this setting: cluster.nodes=%s\n", list);
+    if (has_old_voter && !confirm_removal(r, &v, voter))
+        return;
+    if (flag_given(&t->flags, "dry-run"))
+        return;
+    if (has_old_voter) {
+        r->lost = entry_text(t, voter->host, voter->port);
+        do
+            remove_vote(r, directory_id);
+        while (session_should_repeat(t));
+    }
+    if (t->ended || !await_new_machine(r))
+        return;
+    row_begin(&t->rows, NULL);
+    row_int(&t->rows, "node", r->id);
+    row_str(&t->rows, "machine", r->found);
+    row_str(&t->rows, "clusterNodes", list);
+    row_print(&t->rows, "Node {node} runs on {machine}. It votes, and its replicas are in sync. No other "
+                        "node needs a restart.\n");
+    row_end(&t->rows);
+}
+
+void cmd_cluster_replace(struct tool *t)
+{
+    const int64_t timeout = flag_number(&t->flags, "timeout");
+    const struct slice with = SLICE(flag_text(&t->flags, "with") ?: "");
+    struct replacement r = {.t = t};
+    int64_t id;
+
+    if (!client_parse_address(with, &r.host, &r.port)) {
+        const bool has_brackets = with.len > 2 && with.p[0] == '[' && with.p[with.len - 1] == ']';
+
+        r.host = has_brackets ? slice_of(with.p + 1, with.len - 2) : with;
+        r.port = CONTROLLER_PORT;
+    }
+    if (!slice_int(SLICE(tool_first_argument(t)), 1, INT32_MAX, &id) || r.host.len == 0) {
+        tool_usage(t, "replace needs the lost node's id and the new machine, as in `weir cluster replace 3 "
+                      "--with d.example`");
+    } else if (timeout < 0 || timeout > INT32_MAX) {
+        tool_usage(t, "--timeout must be between 0 and %d", INT32_MAX);
+    } else if (session_begin(t)) {
+        r.id = (int32_t)id;
+        r.waiting.deadline = session_now(t) + timeout * NS_PER_S;
+        replace(&r);
+    }
+}

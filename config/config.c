@@ -138,6 +138,7 @@ void config_resolve(struct config *c)
     for (int id = 0; id < CONFIG_COUNT; id++)
         c->shown[id] = config_print(config_row((enum config_id)id), &c->value[id], &c->arena);
     config_resolve_directories(c);
+    config_resolve_client_racks(c);
 }
 
 /* Adds dynamic settings to a layer. Metadata that Kafka wrote may have a value with a ${…}. weir doesn't

@@ -2,6 +2,7 @@
  * ask for, the fields of struct config, and common functions. */
 #pragma once
 #include "base/containers/vector.h"
+#include "base/text/ip.h"
 #include "base/text/properties.h"
 #include "base/text/text.h"
 #include "config/config.h"
@@ -28,6 +29,7 @@ enum config_rule {
      * client changes the value, and not to an existing value. */
     SMALL_IN_KAFKA_3 = 1 << 15,
     BROKER_IDS = 1 << 16,
+    RACK_RANGES = 1 << 17, /* a list of range=rack */
 };
 
 enum { CONFIG_VOTERS_MAX = 7 };
@@ -43,6 +45,12 @@ struct config_unknown {
      * is no such setting. */
     const char *shown;
     enum config_layer layer;
+};
+
+/* One element of client.rack.ranges. */
+struct config_rack_range {
+    struct ip_range range;
+    struct slice rack;
 };
 
 struct config {
@@ -65,6 +73,7 @@ struct config {
     const char *working_dir; /* NULL if the working directory is unknown */
     struct config_list log_dirs;
     const char *metadata_dir;
+    struct config_rack_range *rack_ranges; /* one for each element of client.rack.ranges */
     bool is_read_only_view;
     const char *java_options; /* the value of KAFKA_OPTS, or NULL if that variable isn't set */
     char machine_name[256];   /* "" if no listener needs the machine's name */
@@ -170,6 +179,8 @@ void config_resolve(struct config *c);
 /* The step of config_resolve() that computes the paths of the log directories and of the metadata
  * directory. */
 void config_resolve_directories(struct config *c);
+/* The step of config_resolve() that parses client.rack.ranges. */
+void config_resolve_client_racks(struct config *c);
 void config_put(struct config *c, enum config_layer layer, struct slice name, struct slice value);
 
 /* config_listeners_resolve() and config_check_consistency() make the checks that involve several settings.
@@ -188,6 +199,8 @@ struct config_endpoint {
 };
 bool config_parse_endpoint(struct slice text, struct config_endpoint *out);
 bool config_parse_host_port(struct slice text, struct slice *host, uint16_t *port);
+/* Parses range=rack. The rack points into `text`. */
+bool config_parse_rack_range(struct slice text, struct config_rack_range *out);
 
 /* Checks only that the name of a config resource is valid. Whether a topic exists is for the caller to look
  * up in the metadata. */

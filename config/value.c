@@ -160,6 +160,8 @@ static const char *element_fault(const struct config_row *row, struct slice s, i
         return "it must be a list of host:port";
     if ((row->rules & ADDRESS) && !config_parse_host_port(s, &host, &port))
         return "it must be host:port, or :port for all addresses";
+    if ((row->rules & RACK_RANGES) && !config_parse_rack_range(s, &(struct config_rack_range){0}))
+        return "it must be a list of range=rack, such as 10.0.0.0/20=a,2001:db8::/56=b";
     if ((row->rules & CLIENT_MATCH) && (n > MATCHES_MAX || !is_client_match_rule(s, heap)))
         return "it must be a list of name=regular expression, with names like client_id or "
                "client_software_name";

@@ -3,6 +3,7 @@
 #include "broker/api/records/fetch_part.h"
 #include "broker/data/replica/repair/repair.h"
 #include "broker/security/quotas.h"
+#include "config/client_racks.h"
 #include "proto/schema/Fetch.h"
 
 enum { FOLLOWERS_FROM = 11 }; /* from this version of Fetch on, consumers may read from followers (KIP-392) */
@@ -41,6 +42,8 @@ static void consumer_begin(struct request *r, struct fetch_reader *reader)
     reader->files = request_held_files(r);
     reader->user = request_user_hash(r);
     reader->rack = in->rack_id;
+    if (reader->rack.len == 0)
+        reader->rack = arena_copy(&r->arena, config_client_rack(r->net->config, r->peer->ip));
 }
 
 static bool consumer_authorize(struct request *r, const struct fetch_reader *reader, struct slice topic)

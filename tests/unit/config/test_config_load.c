@@ -443,6 +443,8 @@ TEST(config, conflicting_settings_are_refused)
         {"log.roll.ms=0", "log.roll.ms"},
         {"max.connections.per.ip=0", "max.connections.per.ip"},
         {"max.connections.per.ip.overrides=127.0.0.1:5,foo", "host:count"},
+        {"client.rack.ranges=10.0.0.0/8=a,10.1.0.0/16", "range=rack"},
+        {"client.rack.ranges=10.0.0.0/33=a", "range=rack"},
         {"log.cleaner.dedupe.buffer.size=1", "1 MiB"},
         {"controller.quorum.voters=7@a:1", "is missing"},
         {"controller.quorum.voters=1@a:1,2@b:0", "2@b:0 isn't a valid address"},

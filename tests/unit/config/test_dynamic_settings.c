@@ -341,6 +341,7 @@ static const struct work {
     {"G_streams_", load_coordinator, heartbeat_as_streams, ONE_COORDINATOR},
     {"C_errors_deadletterqueue_", name_missing_queue, reject_record, NULL},
     {"_deadletterqueue_", create_queue, reject_record, NULL},
+    {"C_client_rack_", NULL, consume, NULL},
     {"C_ssl_", secure, produce, NULL},
     {"C_sasl_", secure, produce, NULL},
     {"C_transaction_", NULL, produce_in_transaction, NULL},

@@ -4,7 +4,7 @@ import pytest
 from harness import clients
 from harness.cluster import Cluster
 from harness.load import PARTITIONS, Load, end_and_check
-from harness.node import BROKER, COMBINED, WEIR
+from harness.node import BROKER, COMBINED, WEIR, weir
 from harness.process import Process
 from harness.wait import until
 
@@ -75,3 +75,9 @@ def test_two_brokers_that_are_told_to_stop_go_one_after_the_other(tmp_path):
     until("node 1 waits in turn", lambda: "It waits for node 2, which stops first" in again.output())
     queue = cluster.node(1).weir("configs --describe --broker-defaults").stdout.split("cluster.stopping=")[1].split()[0]
     assert [entry.split(":")[0] for entry in queue.split(",")] == ["2", "1"]
+
+
+def test_an_empty_command_is_refused_before_anything_waits_for_a_restart():
+    """As in `--exec "$RESTART"` in a new shell."""
+    for command in "roll", "authority add":
+        assert "--exec is empty" in weir(*command.split(), "--exec", "", "-b", "127.0.0.1:1", code=2).stderr

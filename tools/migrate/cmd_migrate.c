@@ -270,7 +270,8 @@ static void replace_brokers(struct tool *t, enum node_program program)
         return;
     }
     o.program = program;
-    roll_use_exec(t, forward ? "migrate run" : "migrate back", &o);
+    if (!roll_use_exec(t, forward ? "migrate run" : "migrate back", &o))
+        return;
     if (!roll_connect(t))
         tool_warn(t, "If that broker is being replaced, name another one in --bootstrap-server.");
     if (t->ended || !brokers_choose(t, &o, &m))

@@ -352,9 +352,12 @@ void cmd_authority(struct tool *t)
                       "the node; --dry-run only prints the order");
         return;
     }
-    roll_use_exec(
-        t, arena_printf(&t->arena, "authority %s --file %s", r.action->name, shell_quote(&t->arena, r.path)),
-        &o);
+
+    const char *command =
+        arena_printf(&t->arena, "authority %s --file %s", r.action->name, shell_quote(&t->arena, r.path));
+
+    if (!roll_use_exec(t, command, &o))
+        return;
     if (read_authority_file(&r) && plan_step(&r) && log_in_as_node(&r) && read_nodes(&r) &&
         check_nodes_allow_step(&r))
         take_step(&r, &o);

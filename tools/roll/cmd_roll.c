@@ -44,6 +44,6 @@ void cmd_roll(struct tool *t)
             "--dry-run only prints the order");
         return;
     }
-    roll_use_exec(t, "roll", &o);
-    roll_run(t, &o);
+    if (roll_use_exec(t, "roll", &o))
+        roll_run(t, &o);
 }

@@ -208,16 +208,21 @@ static bool check_commands_differ(struct run *r)
     return true;
 }
 
-void roll_use_exec(struct tool *t, const char *command, struct roll_options *o)
+bool roll_use_exec(struct tool *t, const char *command, struct roll_options *o)
 {
     const char *exec = flag_text(&t->flags, "exec");
 
+    if (exec && !*exec) {
+        tool_usage(t, "the command of --exec is empty; if you gave a variable, this shell may not have it");
+        return false;
+    }
     o->exec = exec;
     if (exec)
         o->again = arena_printf(&t->arena, "weir %s%s%s --timeout %d --exec %s", command,
                                 tool_connection_flags(t, &t->arena),
                                 o->allow_unavailable ? " --allow-unavailable" : "",
                                 (int)(o->timeout_ms / 1000), shell_quote(&t->arena, exec));
+    return true;
 }
 
 /* ---- what would be unavailable ---- */

@@ -30,8 +30,8 @@ struct roll_options {
 bool roll_connect(struct tool *t);
 void roll_run(struct tool *t, const struct roll_options *o);
 /* If --exec was given, makes the roll restart nodes with that shell command. `command` has the words after
- * "weir" of the running command, from which o->again is built. */
-void roll_use_exec(struct tool *t, const char *command, struct roll_options *o);
+ * "weir" of the running command, from which o->again is built. Returns false after a usage error. */
+bool roll_use_exec(struct tool *t, const char *command, struct roll_options *o);
 
 /* clang-format off */
 #define FLAGS_ROLL                                                                                                       \

@@ -29,6 +29,8 @@ OTHER_PAGES = sorted(page for page in (ROOT / "docs").glob("*.md") if page.stem 
     "manual", "sql", "schemas", "bucket", "balancing", "kubernetes", "tour", "connect", "streams", "from-hosted-kafka"))
 # test_from_kafka.py runs the other sections of from-kafka.md.
 WITHOUT_KAFKA = ("Use weir's tools with Kafka",)
+# This section deletes the first password of admin, which the steps after a theft are to find too.
+LAST_OF_THEIR_PAGE = ("Replace the authority without an outage",)
 ORDERS = ["first order", "second order"]
 
 
@@ -131,7 +133,7 @@ def test_a_reader_with_three_machines_is_stuck_nowhere_and_loses_no_record(machi
         if has_orders:
             operator.check_orders()
     for page in OTHER_PAGES:
-        for heading, lines in documents.sections(page.read_text()).items():
+        for heading, lines in sorted(documents.sections(page.read_text()).items(), key=lambda section: section[0] in LAST_OF_THEIR_PAGE):
             if heading in AFTER_A_FAULT or page.name == "from-kafka.md" and heading not in WITHOUT_KAFKA:
                 continue
             operator.follow(lines)

@@ -356,7 +356,7 @@ static void set_options(struct transfer *t)
  * transfer has no socket, as during a name lookup, so a short sleep keeps the thread from spinning. */
 static CURLMcode await_progress(CURLM *multi)
 {
-    enum { SLEEP_US = 1000 };
+    enum { SLEEP_MS = 1 };
     int n_ready = 0;
 
     if (lib.multi_poll)
@@ -364,7 +364,7 @@ static CURLMcode await_progress(CURLM *multi)
 
     const CURLMcode error = lib.multi_wait(multi, NULL, 0, HTTP_CANCEL_MS, &n_ready);
     if (n_ready == 0)
-        (void)usleep(SLEEP_US);
+        uv_sleep(SLEEP_MS);
     return error;
 }
 

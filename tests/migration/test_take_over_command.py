@@ -40,8 +40,8 @@ def test_a_broker_stays_unfenced_while_two_voters_take_over_without_a_silent_one
 
 
 def test_a_broker_that_misses_a_deletion_and_the_takeover_never_serves_the_old_records(tmp_path):
-    """The snapshot doesn't prove the deletion, so the broker keeps the records in a stray directory."""
-    cluster = Cluster(tmp_path, [CONTROLLER, BROKER, BROKER]).start()
+    """The topic can't be undeleted, so the snapshot doesn't prove the deletion, and the broker keeps the records in a stray directory."""
+    cluster = Cluster(tmp_path, [CONTROLLER, BROKER, BROKER], ["deleted.topic.retention.ms=0"]).start()
     controller, absent, other = cluster.nodes
     for topic in "kept", "deleted":
         absent.weir(f"topics --create --topic {topic} --replica-assignment {absent.id}")

@@ -96,6 +96,7 @@ def test_kafkas_scripts_have_no_short_forms(tmp_path, line, error):
 def test_each_documented_form_is_accepted_as_its_flags_are(tmp_path):
     def run_form(line):
         line = re.sub(r"\[?USER\.\.\.\]?$", "User:a --topic t", line.replace("[list]", ""))  # ACLs need a principal and a resource
+        line += " --operation Read" if re.match(r"acls (--)?add", line) else ""
         shutil.rmtree(tmp_path / "weir", ignore_errors=True)  # the profile of the line before
         return weir(*line.split(), *NO_BROKER, input="", code=None, env={**os.environ, "XDG_CONFIG_HOME": str(tmp_path)})
 

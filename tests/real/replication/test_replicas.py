@@ -112,7 +112,9 @@ def test_a_paused_leader_loses_nothing_when_it_continues(tmp_path):
 
 
 def test_topics_deleted_while_a_node_was_down_leave_its_disk(cluster):
-    """A node that starts again deletes their directories, also if there is a new topic with the same name. It keeps the others."""
+    """A node that starts again deletes their directories once they can't be undeleted, also if there is a new topic with the same name.
+    It keeps the others."""
+    cluster.weir("configs --alter --entity-type brokers --entity-default --add-config deleted.topic.retention.ms=2000")
     for topic in ("gone", "again", "kept"):
         clients.create_topic(cluster, topic, replicas=3)
         assert produce(clients.leader_of(cluster, topic, 0), topic, b"old")[0] == 0

@@ -364,6 +364,8 @@ static void merge_request_counts(struct collection *c, const struct share *s)
     n->connections_made += s->counts.connections;
     n->received_bytes += s->counts.received_bytes;
     n->sent_bytes += s->counts.sent_bytes;
+    for (int i = 0; i < COST_RATES; i++)
+        n->zone_bytes[i] += s->counts.zone_bytes[i];
 }
 
 static void merge_followers(struct numbers *n, const struct share *s)

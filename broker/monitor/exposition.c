@@ -23,6 +23,7 @@ enum metric_scope {
     API,
     PHASE,
     LISTENER,
+    ZONE,
     ERROR,
     LOOP,
     DIR,
@@ -121,6 +122,7 @@ static int series_count(const struct exposition *e, enum metric_scope scope)
                           [DECISION] = sizeof(losses) / sizeof(losses[0]),
                           [GIVEN_UP] = n->given_up.n,
                           [LISTENER] = n->certificates.rows.n,
+                          [ZONE] = n->n_serving_loops > 0 ? COST_RATES : 0,
                           [ERROR] = n->n_errors,
                           [LOOP] = n->n_loops,
                           [DIR] = n->n_dirs,
@@ -259,6 +261,16 @@ static void write_flood_labels(struct bytes *to, const struct flood *f)
     prometheus_write_label(to, "dir", SLICE(f->dir));
     prometheus_write_label(to, "topic", SLICE(f->topic));
     prometheus_write_label(to, "user", SLICE(f->user));
+}
+
+/* `index` comes from cost_index(). */
+static void write_zone_labels(struct bytes *to, int index)
+{
+    static const char *const zones[] = {
+        [ZONE_UNKNOWN] = "unknown", [ZONE_SAME] = "same", [ZONE_OTHER] = "other"};
+
+    prometheus_write_label(to, "traffic", SLICE(cost_flow_names[index / COST_ZONES]));
+    prometheus_write_label(to, "peer_zone", SLICE(zones[index % COST_ZONES]));
 }
 
 static void write_group_labels(struct bytes *to, struct slice group, struct slice topic)
@@ -421,6 +433,9 @@ static void write_labels(const struct exposition *e, enum metric_scope scope, in
     case ERROR:
         prometheus_write_label(to, "api", api_name(n->errors[i].key));
         prometheus_write_label(to, "error", SLICE(err_wire_name(n->errors[i].code)));
+        break;
+    case ZONE:
+        write_zone_labels(to, i);
         break;
     case LOOP:
         prometheus_write_label(to, "loop", SLICE(n->loops[i].name));

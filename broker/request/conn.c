@@ -746,6 +746,7 @@ struct conn_binding *request_binding(const struct request *r, void (*kind)(struc
 void net_on_new_image(struct net *net)
 {
     long_drop_cached(net);
+    cost_on_new_image(net);
 }
 
 int net_connections(const struct net *net)
@@ -781,6 +782,7 @@ struct net *net_new(struct net_shared *s, struct net_loop *loop)
     net->loop = loop->loop;
     net->io = s->io;
     net->heap = s->heap;
+    cost_init(net, seed);
     net->log.io = net->io;
     net->log.loop = net->loop;
     net->idle.fire = close_idle_conns;
@@ -817,5 +819,6 @@ void net_free(struct net *net)
     net_counts_drop(&net->counts);
     load_meter_drop(&net->client_load);
     load_meter_drop(&net->partition_load);
+    cost_drop(net);
     heap_free(net->heap, net);
 }

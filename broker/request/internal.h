@@ -132,6 +132,16 @@ size_t long_get_page(const struct long_response *a, int i, struct part *out);
 
 /* ---- Connections (conn.c) ---- */
 
+/* One loop's bytes for `weir cost` (cost.h). Those of the topics are in net.counts. */
+struct net_cost {
+    struct cost_calendar calendar;
+    bool has_started;
+    int64_t started_ms;
+    uint64_t ranges_hash; /* of the value of client.rack.ranges with which the bytes were counted */
+    struct map users;
+    struct cost_counter brokers; /* requests between nodes, which count for no user */
+};
+
 struct net {
     struct net_shared *shared;
     struct net_loop *owner;
@@ -175,6 +185,7 @@ struct net {
     struct net_counts counts;
     /* The load of each client and partition, for `weir top` (load.h). */
     struct load_meter client_load, partition_load;
+    struct net_cost cost;
     bool stopping;
     struct msg *stopped;
     struct pending_conns unauthenticated; /* connections that haven't logged in yet */
@@ -226,6 +237,8 @@ struct net_request {
     bool is_between_nodes; /* set by request_exempt_from_quota() */
     /* The client's counter for `weir top`; NULL if the request isn't counted. */
     struct load_counter *load;
+    enum cost_flow flow; /* `flow` and `zone` say where the request counts for `weir cost` */
+    enum cost_zone zone;
     /* The size of the request as it arrived. The size is kept here because the request's bytes may be freed
      * early. */
     size_t request_bytes;
@@ -299,6 +312,9 @@ struct conn {
      * while net.client_load.generation equals load_generation. */
     struct load_counter *load;
     uint64_t load_generation;
+    /* The peer's zone, which is looked up whenever `load` is. The first Fetch after that may know better. */
+    enum cost_zone zone;
+    bool has_fetched;
     /* The connection's last OffsetCommit from a client that isn't a member of the group: the last that was
      * allowed, for the audit log, and the last that took effect, for the events. */
     struct last_commit allowed_commit, effective_commit;
@@ -423,6 +439,16 @@ struct account *open_account_of(const struct node *node, const struct principal 
  * unless the request isn't counted. Call it before the request's handler runs. */
 void load_begin_request(struct net_request *q);
 void load_end_request(struct net_request *q);
+
+/* ---- Bytes by zone (cost.c) ---- */
+
+void cost_init(struct net *net, uint64_t seed);
+void cost_drop(struct net *net);
+/* Begins the count anew if client.rack.ranges has changed, because earlier bytes have other zones. */
+void cost_on_new_image(struct net *net);
+void cost_find_zone(struct conn *c); /* sets c->zone from the peer's address */
+/* Counts the bytes of a request that q->load counts, and of its response. `user` is that counter's user. */
+void cost_end_request(struct net_request *q, struct slice user, int64_t now_ms);
 
 /* ---- Requests (dispatch.c, response.c) ---- */
 

@@ -1,6 +1,7 @@
 #include "broker/request/load.h"
 #include "base/text/text.h"
 #include "broker/events/events.h"
+#include "broker/request/cost.h"
 #include "broker/request/internal.h"
 #include <stdio.h>
 
@@ -79,7 +80,12 @@ void load_begin_request(struct net_request *q)
         !slice_eq(key_client_id(c->load->key), client_id)) {
         c->load = find_client(m, c, user, client_id);
         c->load_generation = m->generation;
+        cost_find_zone(c);
     }
+    q->zone = c->zone;
+    q->flow = r->handler->key == API_Produce ? FLOW_PRODUCERS : FLOW_OTHER;
+    if (r->handler->key == API_ShareFetch)
+        q->flow = FLOW_CONSUMERS;
     q->load = c->load;
     q->load->pins++;
     q->request_bytes = r->frame.len;
@@ -120,6 +126,7 @@ void load_end_request(struct net_request *q)
     const int64_t now_ms = advance(q->net, m);
 
     c->pins--;
+    cost_end_request(q, key_user(c->key), now_ms);
     if (q->is_between_nodes)
         return;
     c->now.requests++;
@@ -154,6 +161,7 @@ void load_add_written(const struct request *r, const struct partition_id *id, si
 
     c->now.requests++;
     c->now.bytes_in += (int64_t)bytes;
+    cost_add_records(r, net_counts_topic(&r->net->net->counts, r->net->image, &id->topic_id), bytes);
 }
 
 void load_add_read(const struct request *r, const struct partition_id *id, size_t bytes)

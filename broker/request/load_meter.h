@@ -33,6 +33,8 @@ struct load_counter {
     bool is_over_quota;
     /* The name of the client's library, if this counter measures a client. */
     char software[LOAD_SOFTWARE_MAX];
+    /* The bytes of the client's user for `weir cost`, if this counter measures a client. NULL until needed. */
+    struct cost_counter *user_cost;
     struct slice key;
     uint8_t key_bytes[];
 };

@@ -109,10 +109,11 @@ void topic_counts_merge(struct topic_counts *to, const struct topic_counts *from
     to->failed_fetches += from->failed_fetches;
     to->read_bytes += from->read_bytes;
     to->replicated_bytes += from->replicated_bytes;
+    to->cross_zone_bytes += from->cross_zone_bytes;
 }
 
-void net_counts_add_to_topic(struct net_counts *c, const struct image *image, const struct uuid *topic_id,
-                             const struct topic_counts *more)
+struct topic_row *net_counts_topic(struct net_counts *c, const struct image *image,
+                                   const struct uuid *topic_id)
 {
     struct topic_row *t = map_get(&c->topics, slice_of(topic_id, sizeof(*topic_id)));
 
@@ -122,6 +123,15 @@ void net_counts_add_to_topic(struct net_counts *c, const struct image *image, co
         t->topic_id = *topic_id;
         (void)map_put(&c->topics, slice_of(&t->topic_id, sizeof(t->topic_id)), t);
     }
+    return t;
+}
+
+struct topic_row *net_counts_add_to_topic(struct net_counts *c, const struct image *image,
+                                          const struct uuid *topic_id, const struct topic_counts *more)
+{
+    struct topic_row *t = net_counts_topic(c, image, topic_id);
+
     topic_counts_merge(&t->counts, more);
     topic_counts_merge(&c->all_topics, more);
+    return t;
 }

@@ -7,6 +7,7 @@
 #include "base/containers/histogram.h"
 #include "base/containers/map.h"
 #include "base/containers/vector.h"
+#include "broker/request/cost_meter.h"
 #include "broker/request/stopwatch.h"
 #include "metadata/image.h"
 
@@ -40,11 +41,16 @@ struct topic_counts {
     uint64_t fetches, failed_fetches;
     uint64_t read_bytes;       /* by consumers */
     uint64_t replicated_bytes; /* by followers */
+    uint64_t cross_zone_bytes; /* written, read or copied by a peer that is known to be in another zone */
 };
 
 struct topic_row {
     struct uuid topic_id;
     struct topic_counts counts;
+    /* For `weir cost` (load.h): the topic's recent bytes, and when the loop has first counted the topic and
+     * has last served a consumer of it. The times are 0 until then. */
+    struct cost_counter cost;
+    int64_t first_ms, read_ms;
 };
 
 enum { API_KEYS_MAX = 160, API_ROWS_MAX = API_KEYS_MAX + FETCH_OF_METADATA, ERROR_ROWS_MAX = 256 };
@@ -63,7 +69,8 @@ struct net_counts {
     uint64_t fetch_sessions_evicted;
     uint64_t received_bytes;
     uint64_t sent_bytes;
-    uint64_t connections; /* connections made since the node's start */
+    uint64_t zone_bytes[COST_RATES]; /* of requests and responses, by cost_index() */
+    uint64_t connections;            /* connections made since the node's start */
 };
 
 void net_counts_init(struct net_counts *c, struct heap *heap, uint64_t seed);
@@ -75,8 +82,12 @@ void api_counts_add(struct api_counts *a, int16_t version, const struct stopwatc
                     int32_t throttle_ms);
 void api_counts_merge(struct api_counts *to, const struct api_counts *from);
 void net_counts_add_error(struct net_counts *c, int16_t key, int16_t code);
-/* Adds `more` to the counts of a topic. The topic must exist or have existed, or else a client could add any
- * number of rows. `image` is the newest metadata of this loop. */
-void net_counts_add_to_topic(struct net_counts *c, const struct image *image, const struct uuid *topic_id,
-                             const struct topic_counts *more);
+/* Returns the row of a topic, and adds the row if needed. The topic must exist or have existed, or else a
+ * client could add any number of rows. `image` is the newest metadata of this loop. The pointer is valid until
+ * the next call. */
+struct topic_row *net_counts_topic(struct net_counts *c, const struct image *image,
+                                   const struct uuid *topic_id);
+/* Adds `more` to the counts of a topic, and returns the topic's row as net_counts_topic() does. */
+struct topic_row *net_counts_add_to_topic(struct net_counts *c, const struct image *image,
+                                          const struct uuid *topic_id, const struct topic_counts *more);
 void topic_counts_merge(struct topic_counts *to, const struct topic_counts *from);

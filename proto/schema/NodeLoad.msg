@@ -5,6 +5,8 @@ api NodeLoad key=28692 versions=0 flexible=0+ listeners=broker
 request
     Order  int8   0+
     Limit  int32  0+
+    # For `weir cost`: asks for the response's tagged fields. A broker of 0.4.0 ignores it.
+    WithCost  bool  0+  tag=0
 
 response
     ErrorCode     int16    0+
@@ -29,3 +31,18 @@ response
         # The share of the time in which a quota or a slow disk made the client wait, from 0 to 1.
         Throttled     float64  0+
         IsOverQuota   bool     0+
+    # The rates are averages over ObservedMs (broker/request/cost_meter.h). Reads of topics have been noted for UptimeMs.
+    ObservedMs     int64   0+  tag=0 default=-1
+    UptimeMs       int64   0+  tag=1
+    # Whether client.rack.ranges is set, and whether a consumer that names its rack reads in that rack.
+    HasRackRanges  bool    0+  tag=2
+    Redirects      bool    0+  tag=3
+    # Whether the broker has a bucket, and weir.version allows tiered storage.
+    CanTier        bool    0+  tag=4
+    Costs          []Cost  0+  tag=5
+        # The row is about a topic, or else about a user. The other fields are those of struct cost_row (cluster/cost.h).
+        IsTopic    bool       0+
+        Name       bytes      0+
+        Rates      []float64  0+
+        KnownMs    int64      0+
+        UnreadMs   int64      0+

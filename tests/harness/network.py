@@ -1,6 +1,7 @@
 """A private network for one test: namespaces joined by a bridge. It needs root."""
 import contextlib
 import ctypes
+import json
 import os
 import socket
 import subprocess
@@ -65,14 +66,34 @@ def add_host(number):
     return name
 
 
-def socket_in(namespace):
-    """Returns a TCP socket of that host."""
+@contextlib.contextmanager
+def on_host(namespace):
+    """The sockets and threads that this thread makes meanwhile belong to that host."""
     with open("/proc/thread-self/ns/net") as here, open(f"/run/netns/{namespace}") as there:
         call_libc("setns", there.fileno(), NAMESPACES["net"])
         try:
-            return socket.socket()
+            yield
         finally:
             call_libc("setns", here.fileno(), NAMESPACES["net"])
+
+
+def socket_in(namespace):
+    """Returns a TCP socket of that host."""
+    with on_host(namespace):
+        return socket.socket()
+
+
+def add_zone(name, numbers):
+    """Moves these hosts to a bridge of their own, which has one link to the common bridge."""
+    ip(f"link add zone-{name} type bridge", f"link add exit-{name} type veth peer name entry-{name}", f"link set zone-{name} up",
+       f"link set exit-{name} master zone-{name} up", f"link set entry-{name} master br0 up",
+       *(f"link set port{number} master zone-{name}" for number in numbers))
+
+
+def bytes_between_zones():
+    """The kernel's count of the bytes that have left the zones of add_zone(), with the headers of Ethernet, IP and TCP."""
+    links = json.loads(run("ip", "-json", "-statistics", "link").stdout)
+    return sum(link["stats64"]["tx"]["bytes"] for link in links if link["ifname"].startswith("exit-"))
 
 
 @contextlib.contextmanager

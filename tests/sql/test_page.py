@@ -597,6 +597,17 @@ def test_a_hostile_client_is_shown_as_text(broker, page, topic):
         assert page.texts("img") == [] and "\u202e" not in page.texts("main")[0]
 
 
+def test_the_page_has_the_figures_and_the_advice_of_weir_cost(node, page, tmp_path):
+    create_topic(node, "clicks", ["the same words again " * 20000] * 20)
+    page.visit(Ui(tmp_path, node).url)
+    page.go(cost="")
+    page.wait_for_texts("weir configs --alter --topic clicks --add-config compression.type=zstd", "No broker has a broker.rack")
+    assert "Money" not in page.texts("th")
+    page.type("GB-month on disk", "1000" + ENTER)
+    money = node.json("cost", "--price-disk", 1000)["topics"][0]["moneyPerMonth"]
+    page.wait_for_texts("Money", f"{money:.2f}")
+
+
 def test_the_page_is_not_among_the_busiest_clients(page):
     """Its own load stands in a note below the table."""
     for view in {"overview": ""}, {"load": ""}:

@@ -176,6 +176,8 @@ static const struct http_route routes[] = {
     {"POST", "/api/server", serve_description, 0, NULL},
     COMMAND("/api/status", "status --overview", .access = READS),
     TOP("clients"), TOP("users"), TOP("topics"), TOP("partitions"),
+    COMMAND("/api/cost", "cost --json", READS,
+     {{"price-traffic", .kind = TEXT}, {"price-disk", .kind = TEXT}, {"price-bucket", .kind = TEXT}}),
     COMMAND("/api/events", "events --json", READS,
      {{"since", .kind = TEXT}, {"until", .kind = TEXT}, {"limit", .kind = TEXT}, {"kind", .kind = TEXT},
       {"warnings", .kind = NO_VALUE}, {"topic", .kind = TOPIC}, {"group", .kind = TEXT}, {"user", .kind = TEXT}}),

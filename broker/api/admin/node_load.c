@@ -1,8 +1,10 @@
 /* NodeLoad: `weir top` asks who causes this broker's load. One message visits the serving loops in turn, and
- * each adds its counters. */
+ * each adds its counters. `weir cost` also asks for the bytes by zone. */
 #include "base/call.h"
 #include "broker/api/handlers.h"
+#include "broker/api/records/fetch_part.h"
 #include "broker/node/node.h"
+#include "broker/request/cost.h"
 #include "broker/request/load.h"
 #include "metadata/topic_name.h"
 
@@ -10,16 +12,23 @@ struct load_call {
     struct msg call;
     struct request *request;
     int next_loop;
-    struct arena arena; /* has the sum, which is small because the loops' counters are limited */
+    struct arena arena; /* has the sums */
     struct load_sum sum;
+    struct cost_report cost;
 };
 
 static void add_loop(struct msg *call)
 {
     struct load_call *c = container_of(call, struct load_call, call);
     const struct serving_loops *loops = c->request->net->node->serving;
+    const struct NodeLoadRequest *in = c->request->in;
+    struct serving_loop *here = loops->v[c->next_loop];
 
-    load_report(loops->v[c->next_loop]->net->net, &c->sum);
+    if (in->with_cost && !cost_report_step(here->net->net, &c->cost)) {
+        loop_post(here->loop, call, add_loop);
+        return;
+    }
+    load_report(here->net->net, &c->sum);
     if (++c->next_loop < loops->n)
         loop_post(loops->v[c->next_loop]->loop, call, add_loop);
     else
@@ -34,6 +43,32 @@ static load_row copy_row(struct arena *a, load_row row)
     row.topic = arena_copy(a, row.topic);
     row.software = arena_copy(a, row.software);
     return row;
+}
+
+static void fill_costs(struct request *r, const struct cost_report *cost)
+{
+    struct NodeLoadResponse *out = r->out;
+    VECTOR(struct NodeLoadResponse_Cost) rows = {0};
+
+    for (int is_topic = 0; is_topic <= 1; is_topic++)
+        map_each (const struct cost_row, row, is_topic ? &cost->topics : &cost->users) {
+            double *rates = arena_array(&r->arena, double, COST_RATES);
+
+            memcpy(rates, row->rates, sizeof(row->rates));
+            *vector_add(&r->arena, &rows) =
+                (struct NodeLoadResponse_Cost){.is_topic = is_topic,
+                                               .name = arena_copy(&r->arena, row->name),
+                                               .rates = {rates, COST_RATES},
+                                               .known_ms = row->known_ms,
+                                               .unread_ms = row->unread_ms};
+        }
+    out->costs.v = rows.v;
+    out->costs.n = rows.n;
+    out->observed_ms = cost->observed_ms;
+    out->uptime_ms = cost->uptime_ms;
+    out->has_rack_ranges = config_list(r->net->config, C_client_rack_ranges).n > 0;
+    out->redirects = fetch_has_replica_selector(r->net->config);
+    out->can_tier = r->net->node->bucket && image_feature(r->net->image, FEATURE_WEIR) >= WEIR_VERSION_TIERS;
 }
 
 static void respond_with_busiest(struct msg *call)
@@ -51,6 +86,9 @@ static void respond_with_busiest(struct msg *call)
         for (int i = 0; i < best.n; i++)
             *vector_add(&r->arena, &rows) = copy_row(&r->arena, best.v[i]);
     }
+    if (in->with_cost)
+        fill_costs(r, &c->cost);
+    cost_report_drop(&c->cost);
     load_sum_drop(&c->sum);
     arena_drop(&c->arena);
     out->rows.v = rows.v;
@@ -84,5 +122,6 @@ void node_load(struct request *r)
     arena_init(&c->arena, node->heap, SIZE_MAX);
     c->arena.allowance = r->arena.allowance;
     load_sum_init(&c->sum, &c->arena, seed);
+    cost_report_init(&c->cost, &c->arena, seed);
     loop_call(r->net->loop, node->serving->v[0]->loop, &c->call, add_loop, respond_with_busiest);
 }

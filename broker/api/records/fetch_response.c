@@ -2,6 +2,7 @@
 #include "broker/api/records/fetch_tls.h"
 #include "broker/api/records/new_leaders.h"
 #include "broker/events/events.h"
+#include "broker/request/cost.h"
 #include "broker/request/load.h"
 #include "broker/request/net.h"
 #include "broker/request/net_counts.h"
@@ -246,8 +247,10 @@ static void count_read(const struct response *x, const struct fetch_part *part, 
                                       .failed_fetches = part->err && is_failure(part->err),
                                       .read_bytes = is_follower ? 0 : sent,
                                       .replicated_bytes = is_follower ? sent : 0};
+    struct topic_row *topic =
+        net_counts_add_to_topic(net_counts(x->r->net->net), x->r->net->image, &part->id.topic_id, &read);
 
-    net_counts_add_to_topic(net_counts(x->r->net->net), x->r->net->image, &part->id.topic_id, &read);
+    cost_add_records(x->r, topic, sent);
 }
 
 /* Adjacent partitions of the same topic share one topic entry. */

@@ -4,6 +4,7 @@
 #include "broker/api/records/fetch_part.h"
 #include "broker/api/records/new_leaders.h"
 #include "broker/api/share/share_request.h"
+#include "broker/request/cost.h"
 #include "broker/request/load.h"
 #include "broker/request/net.h"
 #include "broker/request/net_counts.h"
@@ -83,8 +84,10 @@ static void fill_records(struct request *r, const struct share_part *part,
         out->acquired_records.v[i].last_offset = range->end - 1;
         out->acquired_records.v[i].delivery_count = range->delivery_count;
     }
-    net_counts_add_to_topic(net_counts(r->net->net), r->net->image, &part->item.id.topic_id,
-                            &(struct topic_counts){.read_bytes = len});
+    struct topic_row *topic =
+        net_counts_add_to_topic(net_counts(r->net->net), r->net->image, &part->item.id.topic_id,
+                                &(struct topic_counts){.read_bytes = len});
+    cost_add_records(r, topic, len);
     load_add_read(r, &part->item.id, len);
     /* Unlike a Fetch, a response over the quota keeps its records, because they are locked. The member waits
      * afterwards. */

@@ -1,6 +1,7 @@
 /* Runs commands in the simulator against a broker that sends nonsensical responses (hostile_broker.h). */
 #include "bucket/format/point.h"
 #include "bucket/format/snapshot.h"
+#include "metadata/features.h"
 #include "proto/schema/ApiVersions.h"
 #include "proto/schema/DeleteRecords.h"
 #include "proto/schema/DescribeCluster.h"
@@ -12,6 +13,7 @@
 #include "proto/schema/ListGroups.h"
 #include "proto/schema/ListPartitionReassignments.h"
 #include "proto/schema/Metadata.h"
+#include "proto/schema/NodeLoad.h"
 #include "proto/schema/ReadReplica.h"
 #include "proto/schema/RestoreMetadata.h"
 #include "proto/schema/RestoreRecords.h"
@@ -238,6 +240,7 @@ static const struct {
     {"leader-election --election-type unclean --topic t --partition 0" BROKER},
     {"status" BROKER},
     {"top --once" BROKER},
+    {"cost" BROKER},
     {"events" BROKER},
     {"accounts" BROKER},
     {"accounts --user u" BROKER},
@@ -587,6 +590,63 @@ TEST(hostile_broker, migrate_status_waits_for_an_election)
 
     refusals_left = 3;
     CHECK_EQ(run_command(&run, &broker, "migrate status" CONTROLLER), EXIT_OK);
+    CHECK(!run.awaited);
+}
+
+static int samples_fetched;
+
+/* Lets `weir cost` get as far as its samples: the broker runs weir, and its topics are worth advice. */
+static void with_costly_topics(int16_t key, void *response, struct arena *a)
+{
+    samples_fetched += key == API_Fetch;
+    if (key == API_ApiVersions) {
+        struct ApiVersionsResponse *out = response;
+
+        PROTO_ARRAY_NEW(a, ApiVersionsResponse_SupportedFeatureKey, out->supported_features, 1);
+        out->supported_features.v[0].name = SLICE(FEATURE_WEIR);
+        out->supported_features.v[0].max_version = WEIR_VERSION;
+    } else if (key == API_NodeLoad) {
+        each (cost, ((struct NodeLoadResponse *)response)->costs) {
+            cost->is_topic = !cost->is_topic;
+            cost->name = SLICE("t");
+        }
+    } else if (key == API_DescribeConfigs) {
+        each (result, ((struct DescribeConfigsResponse *)response)->results)
+            for (int i = 0; i < min(result->configs.n, 2); i++) {
+                result->configs.v[i].name = i ? SLICE("retention.ms") : SLICE("compression.type");
+                result->configs.v[i].value = i ? SLICE("-1") : SLICE("producer");
+            }
+    }
+}
+
+/* No rate, size, offset or batch makes `weir cost` crash, hang or leak memory. */
+TEST(hostile_broker, no_figure_crashes_cost)
+{
+    samples_fetched = 0;
+    for (int seed = 0; seed < 2 * SEEDS; seed++) {
+        struct hostile_broker broker = {.one_in = seed % 2 ? 20 : 100, .edit = with_costly_topics};
+        struct command_run run = {0};
+
+        test_random_init(&broker.random, (uint64_t)seed);
+        run_command(&run, &broker, "cost --price-traffic 1 --price-disk 1" BROKER);
+    }
+    CHECK(samples_fetched > 0);
+}
+
+static void without_cost(int16_t key, void *response, struct arena *a)
+{
+    with_costly_topics(key, response, a);
+    if (key == API_NodeLoad)
+        ((struct NodeLoadResponse *)response)->observed_ms = -1;
+}
+
+/* A broker of 0.4.0 responds without the bytes by zone. `weir cost` doesn't take that for a broker without traffic. */
+TEST(hostile_broker, cost_names_a_broker_of_an_older_release)
+{
+    struct hostile_broker broker = {.edit = without_cost};
+    struct command_run run = {.awaited = "its version of weir doesn't count bytes by zone"};
+
+    CHECK_EQ(run_command(&run, &broker, "cost" BROKER), EXIT_FAILED);
     CHECK(!run.awaited);
 }
 

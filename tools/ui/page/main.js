@@ -5,6 +5,7 @@
 import {connect, server} from './api.js';
 import {clusterView} from './cluster.js';
 import {failure, loading, tabLink} from './controls.js';
+import {costView} from './cost.js';
 import {eventsView} from './events.js';
 import {groupView} from './group.js';
 import {groupsView} from './groups.js';
@@ -22,6 +23,7 @@ import {visible} from './shared/format.js';
 const VIEWS = [
   ['overview', clusterView, 'Overview'],
   ['load', loadView, 'Load'],
+  ['cost', costView, 'Cost'],
   ['events', eventsView, 'Events'],
   ['topics', topicsView, 'Topics'],
   ['topic', topicView, 'Topics'],

@@ -51,6 +51,7 @@ TEST(monitor, metrics_count_what_clients_did)
 #define API         0
 #define PHASE       0
 #define LISTENER    0
+#define ZONE        0
 #define ERROR       0
 #define LOOP        0
 #define DIR         0

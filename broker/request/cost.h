@@ -1,0 +1,33 @@
+/* Counts the bytes of each user and each topic on one event loop by zone, for `weir cost` and the metrics. It
+ * adds to the counting for `weir top` (load.h), which calls it for each request.
+ *
+ * A user's bytes are those of whole requests and responses, and a topic's bytes are those of its records. A
+ * follower's zone is its broker.rack. A client's zone comes from client.rack.ranges, or else from the
+ * client.rack of a consumer. Only the broker that serves a request counts it, so no byte counts twice.
+ *
+ * Loop:   the loop of `net`, or of the request.
+ * Memory: 200 bytes for each topic, and for each of at most LOAD_COUNTERS_MAX users. */
+#pragma once
+#include "broker/request/request.h"
+
+struct net;
+
+/* Says who has sent a Fetch. `follower` is a broker's id, or -1 for a consumer, which may name its `rack`. */
+void cost_begin_fetch(struct request *r, int32_t follower, struct slice rack);
+/* Counts the records that the request has written to the topic, or has read from it. Call it for a read that
+ * has found no records too, because the topic then has a reader. */
+void cost_add_records(const struct request *r, struct topic_row *topic, size_t bytes);
+
+/* The sums over the loops of a broker. */
+struct cost_report {
+    struct arena *arena;
+    struct map users, topics; /* of struct cost_row */
+    int64_t observed_ms;      /* the rates are averages over this time */
+    int64_t uptime_ms;
+    uint32_t next_topic;
+};
+
+void cost_report_init(struct cost_report *report, struct arena *a, uint64_t seed);
+void cost_report_drop(struct cost_report *report);
+/* Adds a part of one loop's counters to the report. Returns true after the last part. */
+bool cost_report_step(struct net *net, struct cost_report *report);

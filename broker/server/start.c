@@ -281,7 +281,11 @@ static void fail_for_metadata_dir(struct server *s, enum err err, const char *wh
 
 static void on_metadata_failed(void *arg, enum err err, const char *what)
 {
-    fail_for_metadata_dir(arg, err, what, COPY_METADATA_ADVICE);
+    if (err ==
+        E_DUPLICATE_BROKER_REGISTRATION) /* another machine is this node, and the directory is intact */
+        server_fail_with_message(arg, E_INVALID_CONFIG, what);
+    else
+        fail_for_metadata_dir(arg, err, what, COPY_METADATA_ADVICE);
 }
 
 static void on_restart(void *arg, const char *why)

@@ -13,12 +13,14 @@
 #include "broker/api/handlers.h"
 #include "broker/control/controller/control.h"
 #include "broker/control/voters/raft_transport_internal.h"
+#include "broker/peer/dial.h"
 #include "broker/request/caller.h"
 #include "metadata/topic_name.h"
 #include "proto/schema/FetchSnapshot.h"
 #include "proto/schema/Raft.h"
 #include "proto/schema/RaftHello.h"
 #include "quorum/metadata_messages.h"
+#include <strings.h>
 
 static bool is_cluster_action_authorized(const struct request *r)
 {
@@ -36,9 +38,6 @@ struct inbound_connection {
     int64_t last_request_ns; /* when the last request arrived */
     bool old;                /* from a previous process of the peer, so it is ignored */
 };
-
-/* A live peer sends something at least every RAFT_PROBE_MS. */
-enum { SILENT_MS = 3 * RAFT_PROBE_MS };
 
 static void on_inbound_closed(struct conn_binding *binding)
 {
@@ -95,32 +94,70 @@ static enum err identity_check(struct request *r, const char **why)
     return E_OK;
 }
 
-/* True if the peer is still connected with its known directory. After a power failure its connection may stay
- * open here, but silent. */
-static bool is_peer_connected(const struct transport_peer *p)
+/* True if the peer's newest process still sends requests. After a power failure its connection may stay open
+ * here, but silent. */
+static bool is_peer_heard(const struct transport_peer *p)
 {
     int64_t now = loop_now(p->transport->net);
 
-    if (p->state == TRANSPORT_PEER_CONNECTED)
-        return true;
     list_each (it, &p->inbound) {
         const struct inbound_connection *in = container_of(it, struct inbound_connection, link);
 
-        if (!in->old && now - in->last_request_ns < SILENT_MS * NS_PER_MS)
+        if (!in->old && now - in->last_request_ns < RAFT_SILENT_MS * NS_PER_MS)
             return true;
     }
     return false;
+}
+
+/* True if the peer is still connected with its known directory. */
+static bool is_peer_connected(const struct transport_peer *p)
+{
+    return p->state == TRANSPORT_PEER_CONNECTED || is_peer_heard(p);
+}
+
+/* Returns true if the hello names another address than this node's list now has for the peer. */
+static bool is_from_elsewhere(const struct transport_peer *p, const struct RaftHelloRequest *in)
+{
+    const struct peer_address *now = &p->addresses[ADDRESS_FROM_SETTINGS];
+
+    return now->port && (in->port != now->port || !slice_eq(in->host, now->host));
+}
+
+/* Returns true if the hello would move the peer to a second machine, although the peer still runs on the first.
+ * The directory doesn't tell the two apart, because the second machine may have a copy of the first one's disk. */
+static bool is_from_second_machine(const struct transport_peer *p, const struct RaftHelloRequest *in)
+{
+    const bool may_move_peer = in->is_listed && dial_voters_may_move(p->transport->node->config);
+    const bool is_other_process = !uuid_eq(p->incarnation, in->incarnation_id);
+
+    return may_move_peer && is_other_process && is_from_elsewhere(p, in) && is_peer_heard(p);
+}
+
+/* Refuses the hello of a second machine. If the metadata also has the first machine as this node id, the error
+ * tells the second machine to give up (rule 7 of raft_transport.c). */
+static enum err refuse_second_machine(struct request *r, const struct transport_peer *p, const char **why)
+{
+    const struct peer_address *first = &p->addresses[ADDRESS_FROM_SETTINGS];
+    char at[DIAL_TEXT_MAX], registered[DIAL_TEXT_MAX];
+
+    dial_format_address(at, first->host, first->port);
+    *why = arena_printf(&r->arena, "node %d runs on another machine, at %s", p->node, at);
+
+    const bool is_registered =
+        dial_registered_controller(r->net->node->config, r->net->image, p->node, registered) &&
+        strcasecmp(at, registered) == 0;
+
+    return is_registered ? E_DUPLICATE_BROKER_REGISTRATION : E_INVALID_VOTER_KEY;
 }
 
 /* Returns true if the hello comes from a machine that the peer has left, and that runs 0.4.0. Such a node
  * never notices that it has a successor, so it would lock the successor out at the successor's next restart. */
 static bool is_from_former_machine(const struct transport_peer *p, const struct RaftHelloRequest *in)
 {
-    const struct peer_address *now = &p->addresses[ADDRESS_FROM_SETTINGS];
     const bool has_moved = p->is_confirmed && !dial_find_listed_voter(p->transport->node, p->node);
-    const bool is_elsewhere = in->port != now->port || !slice_eq(in->host, now->host);
 
-    return has_moved && is_elsewhere && !in->is_listed && !uuid_eq(p->directory_id, in->directory_id);
+    return has_moved && is_from_elsewhere(p, in) && !in->is_listed &&
+           !uuid_eq(p->directory_id, in->directory_id);
 }
 
 /* Finds or adds the peer that has sent a hello; *peer is NULL if the sender is this node itself. A known node
@@ -143,6 +180,8 @@ static enum err peer_check(struct request *r, struct transport_peer **peer, cons
         *why = arena_printf(&r->arena, "there are %d other controllers already", RAFT_PEERS_MAX);
         return E_INVALID_REQUEST;
     }
+    if (is_from_second_machine(p, in))
+        return refuse_second_machine(r, p, why);
     if (is_from_former_machine(p, in)) {
         *why = arena_printf(&r->arena, "another machine is node %d now", p->node);
         return E_INVALID_VOTER_KEY;

@@ -269,7 +269,13 @@ static void on_voter_unreachable(void *arg, int32_t node, enum err why)
 {
     const struct control *c = arg;
 
-    quorum_node_unreachable(c->quorum, node, why);
+    if (why != E_DUPLICATE_BROKER_REGISTRATION) /* rule 7 of raft_transport.c */
+        quorum_node_unreachable(c->quorum, node, why);
+    else if (!c->ending)
+        c->ops.failed(
+            c->ops.arg, why,
+            "another machine runs as this node, so this machine can't be that node. Keep this one off. If "
+            "it is to replace the other machine, stop the other machine first");
 }
 
 static void on_hello(void *arg, int32_t node, const struct uuid *directory_id)

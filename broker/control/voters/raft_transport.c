@@ -17,7 +17,10 @@
  *    open.) Messages from the old directory are dropped.
  * 5. A hello from a new process of the same directory closes the connections of the process before it.
  * 6. Each message that raft_transport_send() accepted returns to the control loop once, which then lowers its
- *    count of waiting messages. */
+ *    count of waiting messages.
+ * 7. A peer runs on one machine at a time. With cluster.nodes, a hello from a second machine is refused while
+ *    the first one is heard from. A node whose own hellos most voters keep refusing for that reason has lost its
+ *    place: ops.hello_failed then gets E_DUPLICATE_BROKER_REGISTRATION, and never otherwise. */
 #include "base/call.h"
 #include "broker/control/voters/raft_transport_internal.h"
 #include "proto/schema/Raft.h"
@@ -68,6 +71,31 @@ static void on_peer_event(struct msg *msg)
     heap_free(l->node->heap, t);
 }
 
+/* Rule 7. The refusals must outlast RAFT_SILENT_MS, because the other machine may only just have lost power, and
+ * this machine may have taken over its disks. One voter's word isn't enough, because its metadata may be old. */
+static bool has_lost_place(const struct raft_transport *l)
+{
+    int n_voters, n_refusing = 0;
+
+    (void)config_voters(l->node->config, &n_voters);
+    for (int i = 0; i < l->n; i++) {
+        const struct transport_peer *p = l->peers[i];
+
+        n_refusing += p->rival_until - p->rival_since > RAFT_SILENT_MS * NS_PER_MS;
+    }
+    return n_refusing > n_voters / 2;
+}
+
+static void note_refusal(struct transport_peer *p, const struct RaftHelloResponse *out)
+{
+    const bool names_rival = out && out->error_code == err_wire(E_DUPLICATE_BROKER_REGISTRATION);
+
+    p->rival_until = loop_now(p->transport->net);
+    if (!names_rival || !p->names_rival)
+        p->rival_since = p->rival_until;
+    p->names_rival = names_rival;
+}
+
 static void event_post(struct transport_peer *p, enum peer_event_type event)
 {
     struct peer_event *t = heap_alloc(p->transport->node->heap, sizeof(*t));
@@ -76,6 +104,8 @@ static void event_post(struct transport_peer *p, enum peer_event_type event)
     t->event = event;
     /* A hello that has failed without an error of the call was rejected by the node at that address. */
     t->err = p->call.err ? p->call.err : E_INVALID_REQUEST;
+    if (event == EVENT_UNREACHABLE && has_lost_place(p->transport))
+        t->err = E_DUPLICATE_BROKER_REGISTRATION;
     t->directory_id = p->directory_id;
     loop_post(p->transport->control, &t->msg, on_peer_event);
 }
@@ -150,6 +180,7 @@ static void hello_done(struct node_call *call)
     p->calling = false;
     if (l->ending)
         return;
+    note_refusal(p, call->err ? NULL : out);
     p->refused = call->err == E_REFUSED && !p->from_others;
     if (call->err) {
         report_if_dead(p);

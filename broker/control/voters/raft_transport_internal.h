@@ -26,6 +26,8 @@ struct peer_address {
 /* The time between two probes of a connected controller. A probe is a repeated RaftHello request. Controllers
  * that aren't connected are probed less often. */
 enum { RAFT_PROBE_MS = 3000 };
+/* A peer that has sent nothing for this long no longer counts as connected. */
+enum { RAFT_SILENT_MS = 3 * RAFT_PROBE_MS };
 enum transport_peer_state { TRANSPORT_PEER_IDLE, TRANSPORT_PEER_HELLO, TRANSPORT_PEER_CONNECTED };
 
 /* What this node knows about another controller. */
@@ -50,6 +52,10 @@ struct transport_peer {
     bool wanted;       /* the peer is a voter, or the settings name it */
     bool refused;      /* the peer's port refused the last attempt to connect */
     bool dead;         /* the peer was reported as dead */
+    /* True if the peer has refused the last hello because another machine runs as this node. The times are
+     * those of the first and the last such refusal in a row, or else equal. */
+    bool names_rival;
+    int64_t rival_since, rival_until;
     /* The incoming connections on which the peer has sent a RaftHello to this node: a list of struct
      * inbound_connection. */
     struct list inbound;

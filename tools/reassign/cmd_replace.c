@@ -5,6 +5,7 @@
 #include "base/text/text.h"
 #include "base/time.h"
 #include "proto/schema/DescribeQuorum.h"
+#include "proto/schema/NodeStatus.h"
 #include "proto/schema/RemoveRaftVoter.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
@@ -28,8 +29,9 @@ struct replacement {
     int32_t id;
     struct slice host; /* the new machine */
     uint16_t port;
-    const char *lost;  /* the machine whose vote this run has removed, or NULL */
-    const char *found; /* the machine on which the node runs in the end */
+    const char *lost;   /* the machine whose vote this run has removed, or NULL */
+    int64_t lost_epoch; /* the broker epoch of the last process on that machine, or -1 */
+    const char *found;  /* the machine on which the node runs in the end */
     struct waiting waiting;
 };
 
@@ -70,6 +72,44 @@ static const char *new_list(const struct replacement *r, const struct view *v)
         list = arena_printf(&r->t->arena, "%s%s%s", list, id > 1 ? "," : "", entry);
     }
     return list;
+}
+
+/* Checks that the voter `id` can go along with the replacement. A voter that doesn't respond isn't judged. */
+static bool check_survivor(const struct replacement *r, int32_t id)
+{
+    struct tool *t = r->t;
+    struct NodeStatusRequest *in = session_request(t, API_NodeStatus);
+
+    in->node_id = id;
+    in->brief = true;
+    const struct client_call *call = session_try(t, client_node(id), API_NodeStatus, in);
+    const struct NodeStatusResponse *out = call->err ? NULL : call->out;
+
+    if (!out || out->error_code)
+        return true;
+    if (out->expected_voters > 0 && r->id > out->expected_voters)
+        tool_fail(t,
+                  "nothing was changed, because cluster.nodes has only %d machines. A broker that has joined "
+                  "needs only its node.id on the new machine",
+                  out->expected_voters);
+    else if (out->software_version.len == 0 || slice_starts_with(out->software_version, "0.4."))
+        tool_fail(t,
+                  "nothing was changed, because node %d runs weir 0.4.0 or older, which would never find the "
+                  "new machine. Upgrade that node first, or give the new machine the lost machine's name",
+                  id);
+    return !t->ended;
+}
+
+static bool check_survivors(const struct replacement *r, const struct view *v)
+{
+    for (const struct view_voter *voter = v->voters; voter < v->voters + v->n_voters; voter++) {
+        const struct view_broker *broker = view_broker(v, voter->id);
+        const bool is_survivor = voter->id != r->id && broker && !broker->fenced;
+
+        if (is_survivor && !check_survivor(r, voter->id))
+            return false;
+    }
+    return true;
 }
 
 /* ---- 1. give up the lost machine ---- */
@@ -156,7 +196,8 @@ static const char *awaited_step(const struct replacement *r, const struct view *
     if (!broker || broker->fenced)
         return arena_printf(a, "node %d has yet to start", r->id);
     if (!voter || voter->caught_up_ms <= 0)
-        return arena_printf(a, "node %d has yet to become a voter", r->id);
+        return arena_printf(a, "node %d runs on %.*s, and has yet to become a voter", r->id,
+                            STR(broker->host));
     for (const struct view_partition *p = v->partitions; p < v->partitions + v->n_partitions; p++) {
         const struct view_replica *own = view_replica(p, r->id);
 
@@ -165,15 +206,33 @@ static const char *awaited_step(const struct replacement *r, const struct view *
     return behind > 0 ? arena_printf(a, "partitions that are still being copied: %d", behind) : NULL;
 }
 
+/* A machine that was only cut off returns with the process that has lost its vote. That process doesn't ask for
+ * the vote again (auto_join.h), and keeps the new machine out. */
+static bool has_lost_process_returned(const struct replacement *r, const struct view *v)
+{
+    const struct view_broker *broker = view_broker(v, r->id);
+
+    return r->lost_epoch >= 0 && broker && !broker->fenced && broker->epoch == r->lost_epoch;
+}
+
 /* A failed request doesn't end the wait, because any node may restart during a copy of many hours. */
 static bool await_new_machine(struct replacement *r)
 {
     struct view v;
     const char *awaited;
 
-    do
+    do {
         awaited = view_poll(r->t, client_any(), &v) ?: awaited_step(r, &v);
-    while (awaited && waiting_continue(r->t, &r->waiting, awaited));
+        if (has_lost_process_returned(r, &v)) {
+            waiting_end(r->t, &r->waiting);
+            tool_fail(
+                r->t,
+                "%s has returned, and is node %d again, but without a vote. To keep that machine, restart "
+                "its node. Otherwise stop it, and run this command again",
+                r->lost, r->id);
+            return false;
+        }
+    } while (awaited && waiting_continue(r->t, &r->waiting, awaited));
     if (awaited)
         return false;
     waiting_end(r->t, &r->waiting);
@@ -205,7 +264,7 @@ static void replace(struct replacement *r)
         tool_fail(t, "%s", why);
         return;
     }
-    const char *list = new_list(r, &v);
+    const char *list = check_survivors(r, &v) ? new_list(r, &v) : NULL;
     const struct view_voter *voter = view_voter(&v, r->id);
     const bool has_old_voter = voter && !is_new_machine(r, voter);
 
@@ -217,7 +276,10 @@ static void replace(struct replacement *r)
     if (flag_given(&t->flags, "dry-run"))
         return;
     if (has_old_voter) {
+        const struct view_broker *broker = view_broker(&v, r->id);
+
         r->lost = entry_text(t, voter->host, voter->port);
+        r->lost_epoch = broker ? broker->epoch : -1;
         do
             remove_vote(r, directory_id);
         while (session_should_repeat(t));
@@ -237,7 +299,7 @@ void cmd_cluster_replace(struct tool *t)
 {
     const int64_t timeout = flag_number(&t->flags, "timeout");
     const struct slice with = SLICE(flag_text(&t->flags, "with") ?: "");
-    struct replacement r = {.t = t};
+    struct replacement r = {.t = t, .lost_epoch = -1};
     int64_t id;
 
     if (!client_parse_address(with, &r.host, &r.port)) {

@@ -75,8 +75,11 @@ class Machines(Brokers):
         return self.copy_authority(node) if self.authority else node
 
     def lose(self, node_id):
+        self.nodes[node_id - 1].kill()
+        return self.cut_off(node_id)
+
+    def cut_off(self, node_id):
         node = self.nodes[node_id - 1]
-        node.kill()
         ip(f"link set port{node.number} nomaster")
         for other in self.nodes:
             if other is not node:
@@ -88,10 +91,13 @@ class Machines(Brokers):
         return node
 
     def bring_back(self, node):
+        return self.reconnect(node).start(wait=False)
+
+    def reconnect(self, node):
         ip(f"link set port{node.number} master br0")
         for other in self.nodes:
             ip(f"neigh flush to {node.host} nud permanent", namespace=other.namespace)
-        return node.start(wait=False)
+        return node
 
     def prepare_successor(self, node_id, name):
         names = [name if other_id == node_id else node.name for other_id, node in enumerate(self.nodes, 1)]
@@ -133,6 +139,7 @@ def test_a_machine_with_another_name_replaces_a_lost_voter_while_the_others_keep
     machines = Machines(tmp_path)
     a, b, _ = machines.nodes
     assert "still runs" in machines.weir("cluster replace 3 --with d --yes", code=1).stderr
+    assert "has only 3 machines" in machines.weir("cluster replace 4 --with d --dry-run", code=1).stderr
     c = machines.lose(3)
     d = machines.prepare_successor(3, "d").start(wait=False).wait_for_output("weir cluster replace 3 --with d:9093")
     assert "cluster.nodes=a,b,d" in machines.weir("cluster replace 3 --with d --yes").stdout
@@ -148,6 +155,52 @@ def test_a_machine_with_another_name_replaces_a_lost_voter_while_the_others_keep
     assert "the machine at d:9093 is node 3 now" in c.output()
     d.start()
     assert machines.json("cluster replace 3 --with d")["clusterNodes"] == "a,b,d"
+    machines.end()
+
+
+@pytest.mark.soak
+def test_a_machine_with_a_copy_of_a_voters_disk_is_refused_until_that_voter_has_stopped(tmp_path):
+    """The copy has the voter's directory id. If both machines were let in, both would vote as node 3."""
+    machines = Machines(tmp_path)
+    a, _, c = machines.nodes
+    c.stop()
+    d = machines.new_machine("d", "node.id=3", "cluster.nodes=a,b,d")
+    shutil.copytree(c.data, d.data, dirs_exist_ok=True)
+    c.start()
+    until("node 3 has called the other voters", lambda: all(f"connected to controller {i}" in c.output() for i in (1, 2)))
+    assert d.start(wait=False).wait() == EXIT_CONFIG
+    assert "node 3 runs on another machine, at c:9093" in d.output() and "connected to controller" not in d.output()
+
+    machines.lose(3)
+    machines.nodes[2] = d.start()
+    machines.check_without(a)
+    machines.end()
+
+
+@pytest.mark.soak
+def test_a_machine_that_was_only_cut_off_stops_when_it_finds_its_successor(tmp_path):
+    """Otherwise it would tell clients for ever that it leads its old partitions."""
+    machines = Machines(tmp_path)
+    c = machines.cut_off(3)
+    command = machines.command(3, "d").start()
+    machines.prepare_successor(3, "d").start()
+    assert command.wait() == 0
+    assert machines.reconnect(c).wait() == EXIT_CONFIG
+    machines.check_without(machines.nodes[0])
+    machines.end()
+
+
+@pytest.mark.soak
+def test_the_command_ends_if_a_machine_that_was_only_cut_off_returns_first(tmp_path):
+    machines = Machines(tmp_path)
+    c = machines.cut_off(3)
+    command = machines.command(3, "d").start().wait_for_output("node 3 has yet to start")
+    machines.reconnect(c)
+    assert command.wait() == 1
+    assert "To keep that machine, restart its node" in command.output()
+    c.stop()
+    c.start().wait_for_output("this node has become a voter")
+    machines.check_without(machines.nodes[0])
     machines.end()
 
 
@@ -199,6 +252,18 @@ def test_a_lost_machine_that_runs_the_last_release_does_not_lock_its_successor_o
     d.start()
     machines.check_without(machines.nodes[0])
     machines.end()
+
+
+@pytest.mark.soak
+def test_the_command_refuses_while_a_survivor_runs_the_last_release(tmp_path):
+    """0.4.0 sends its messages only to the address in its own list. A program with that version's number stands in for it."""
+    old = tmp_path / "weir"
+    version = weir("--version").stdout.split()[1]
+    old.write_bytes(WEIR.read_bytes().replace(f"{version}\0".encode(), b"0.4.0\0"))
+    old.chmod(0o755)
+    machines = Machines(tmp_path, binary=old)
+    machines.lose(3)
+    assert "node 1 runs weir 0.4.0" in machines.weir("cluster replace 3 --with d --yes --timeout 1", code=1).stderr
 
 
 @pytest.mark.soak

@@ -53,7 +53,10 @@ static bool is_running(const struct view *v, int32_t id)
 
 static void read_queue(struct guard *g, struct slice queue)
 {
-    bool is_ahead = true;
+    const struct view_broker *self = view_broker(g->v, g->node);
+    /* The nodes in the queue don't rely on a fenced broker, and may be waiting for its restart. So such a
+     * broker goes before all of them. */
+    bool is_ahead = !self || !self->fenced;
 
     for (struct entry e; next_entry(&queue, &e) && g->n_stopping < ROLL_NODES_MAX;) {
         const struct view_broker *b = view_broker(g->v, (int32_t)e.id);

@@ -139,6 +139,17 @@ TEST(stop_guard, two_nodes_do_not_rely_on_each_other)
     CHECK(waits_for(&c, 1, "2:20", "node 2, which stops first"));
 }
 
+/* Voter 3 waits for voter 2, whose process runs, but is fenced. The restart that mends voter 2 mustn't wait in turn. */
+TEST(stop_guard, two_nodes_do_not_wait_for_each_other)
+{
+    struct cluster c;
+
+    cluster_init(&c);
+    take_down(&c, 2);
+    CHECK(waits_for(&c, 3, "3:30,2:20", "node 2, which is down"));
+    CHECK_EQ(decide(&c, 2, "3:30,2:20"), STOP_IS_HARMLESS);
+}
+
 /* The entry of a broker that has restarted since holds up nobody, and neither does text that is no entry. */
 TEST(stop_guard, ignores_old_and_malformed_entries)
 {

@@ -98,11 +98,19 @@ def test_wrong_passwords_keep_no_other_caller_of_their_address_out(s):
     assert answered < 30
 
 
-def test_a_renewed_certificate_needs_no_restart(s, tmp_path):
+AS_IN_THE_CHART = """config.providers=dir
+config.providers.dir.class=org.apache.kafka.common.config.provider.DirectoryConfigProvider
+ssl.keystore.type=PEM
+ssl.keystore.key=${dir:FOLDER:sql.pem}
+ssl.keystore.certificate.chain=${dir:FOLDER:sql.pem}"""
+
+
+@pytest.mark.parametrize("settings", ["ssl.keystore.location=FOLDER/sql.pem", AS_IN_THE_CHART], ids=["location", "provider"])
+def test_a_renewed_certificate_needs_no_restart(s, tmp_path, settings):
     """A damaged file leaves the old certificate in use, and an open connection goes on."""
     first, second, file = Authority(tmp_path / "first"), Authority(tmp_path / "second"), tmp_path / "sql.pem"
     Path(first.issue("sql")).rename(file)
-    (tmp_path / "tls").write_text(f"ssl.keystore.location={file}")
+    (tmp_path / "tls").write_text(settings.replace("FOLDER", str(tmp_path)))
     server = Server(tmp_path / "server", s.node, *s.login("sql"), "--tls-config", tmp_path / "tls", "--service-id", "renewed")
     file.write_text("half a file")
     server.wait_for_output("the old ones stay")

@@ -4,8 +4,10 @@
 #include "base/call.h"
 #include "base/check.h"
 #include "base/crypto/crypto.h"
+#include "base/reason.h"
 #include "base/system/threads.h"
 #include "base/text/text.h"
+#include "config/providers.h"
 #include "metadata/acl.h"
 #include "metadata/image.h"
 #include "net/client/client_security.h"
@@ -33,8 +35,9 @@ struct server {
     struct client_log refusals;
     struct addr at;
     struct tls_context *tls;
-    struct properties tls_settings;
-    uint8_t tls_digest[DIGEST_MAX]; /* of the files that tls_settings names, as they were last read */
+    struct properties tls_settings; /* as in the file, with references such as ${dir:…} */
+    struct config_world tls_world;
+    uint8_t tls_digest[DIGEST_MAX]; /* of all that tls_settings names, as it was last read */
     struct http *http;
     enum err listen_err;
     struct msg msg;
@@ -247,17 +250,19 @@ static const char *get_setting(const void *settings, const char *name)
     return properties_get(settings, name);
 }
 
-/* Returns true if a file that --tls-config names has changed since the last call. */
-static bool have_certificates_changed(struct server *s)
+/* Returns true if `settings`, or a file that they name, have changed since the last call. */
+static bool have_certificates_changed(struct server *s, const struct properties *settings)
 {
-    struct bytes files = {.heap = s->tool->heap};
+    struct bytes all = {.heap = s->tool->heap};
     uint8_t digest[DIGEST_MAX] = {0};
 
-    each (setting, s->tls_settings)
+    each (setting, *settings) {
+        bytes_printf(&all, "%s\n", setting->value ?: "");
         if (strstr(setting->name, ".location") && setting->value)
-            (void)key_file_read(s->tool->io, setting->value, &files); /* A failure is a change too. */
-    digest_make(DIGEST_SHA512, bytes_slice(&files), digest);
-    bytes_drop(&files);
+            (void)key_file_read(s->tool->io, setting->value, &all); /* A failure is a change too. */
+    }
+    digest_make(DIGEST_SHA512, bytes_slice(&all), digest);
+    bytes_drop(&all);
 
     const bool has_changed = memcmp(digest, s->tls_digest, DIGEST_MAX) != 0;
 
@@ -265,11 +270,25 @@ static bool have_certificates_changed(struct server *s)
     return has_changed;
 }
 
-static enum err read_certificates(struct server *s, char *why, size_t why_size, struct tls_context **out)
+/* Sets *out to the certificates if they have changed since the last call. Returns false, with a reason, if the
+ * changed certificates can't be used. References such as ${dir:…} are replaced anew, because the Helm chart
+ * names the key and the certificate in that way. */
+static bool read_changed_certificates(struct server *s, char *why, size_t why_size, struct tls_context **out)
 {
-    const struct security_settings settings = {.get = get_setting, .arg = &s->tls_settings};
+    struct properties expanded = s->tls_settings;
+    const struct security_settings settings = {.get = get_setting, .arg = &expanded};
+    struct arena scratch;
+    bool ok = true;
 
-    return tls_context_new(s->tool->io, &settings, true, why, why_size, out);
+    arena_init(&scratch, s->tool->heap, SIZE_MAX);
+
+    const char *fault = config_expand_client(&s->tls_world, &expanded, &scratch);
+
+    if (have_certificates_changed(s, &expanded))
+        ok = fault ? fail_because(why, why_size, "%s", fault)
+                   : tls_context_new(s->tool->io, &settings, true, why, why_size, out) == E_OK;
+    arena_drop(&scratch);
+    return ok;
 }
 
 static void use_certificates(struct msg *msg)
@@ -284,16 +303,16 @@ static void use_certificates(struct msg *msg)
  * a file is half written, the old ones stay until the files change again. */
 static void renew_certificates(struct server *s)
 {
-    struct tls_context *old = s->tls, *renewed;
+    struct tls_context *old = s->tls, *renewed = NULL;
     char why[512], line[700];
 
-    if (!old || !have_certificates_changed(s))
-        return;
-    if (read_certificates(s, why, sizeof(why), &renewed)) {
+    if (old && !read_changed_certificates(s, why, sizeof(why), &renewed)) {
         snprintf(line, sizeof(line), "the changed certificates can't be used, so the old ones stay: %s", why);
         s->options->log(NULL, line);
         return;
     }
+    if (!renewed)
+        return;
     s->tls = renewed;
     run_on_loop(s, use_certificates);
     tls_context_unref(old);
@@ -389,11 +408,9 @@ static void read_tls_config(struct server *s, const char *path)
 {
     char why[512];
 
-    if (!tool_read_properties(s->tool, path, &s->tls_settings) ||
-        !tool_expand_settings(s->tool, &s->tls_settings))
-        return;
-    (void)have_certificates_changed(s); /* The digest comes first, so that no renewal is missed. */
-    if (read_certificates(s, why, sizeof(why), &s->tls))
+    s->tls_world = tool_config_world(s->tool);
+    if (tool_read_properties(s->tool, path, &s->tls_settings) &&
+        !read_changed_certificates(s, why, sizeof(why), &s->tls))
         tool_usage(s->tool, "%s: %s", path, why);
 }
 

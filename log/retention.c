@@ -225,6 +225,14 @@ static struct log_retention *retention_of(struct log_task *task)
     return container_of(task, struct log_retention, task);
 }
 
+int64_t log_disk_space(const struct log *log)
+{
+    /* The two indexes and the snapshot of the producers each take at least one block. */
+    enum { SEGMENT_OVERHEAD_BYTES = 3 * 4096 };
+
+    return log_size(log) + (int64_t)log->segments_n * SEGMENT_OVERHEAD_BYTES;
+}
+
 void log_retention_init(struct log_retention *r, struct log *log, int64_t now_ms, int64_t up_to)
 {
     *r = (struct log_retention){.now_ms = now_ms, .up_to = up_to, .was_tiered = log->config->tiered};

@@ -24,6 +24,8 @@ bool log_retention_is_due(const struct log *log, int64_t now_ms, int64_t up_to);
 /* Returns the offset up to which retention would delete segments now, if it deleted at most `segments_max`
  * segments. Reads no file. */
 int64_t log_retention_due_end(const struct log *log, int64_t now_ms, int64_t up_to, uint32_t segments_max);
+/* Estimates the disk space of the log, which is what retention frees. A small segment takes much more space than its size. */
+int64_t log_disk_space(const struct log *log);
 void log_retention_init(struct log_retention *r, struct log *log, int64_t now_ms, int64_t up_to);
 
 /* Returns how near retention is to deleting the segment that contains `offset`, in thousandths. At 1000, the

@@ -88,3 +88,27 @@ TEST(floods, a_deleted_topic_is_forgotten)
     CHECK_EQ(produce(w, "careless", 0), 0);
     node_world_drop(w);
 }
+
+/* The indexes that a retention pass removes are soon written again, so a flooder doesn't get their space. */
+TEST(floods, a_topic_with_small_segments_keeps_its_space)
+{
+    const char *const sets[] = {"log.retention.check.interval.ms=10000", "log.segment.delete.delay.ms=0"};
+    const struct node_setting settings[] = {{"segment.ms", "1"}, {"retention.bytes", "1"}};
+    struct node_world *w = node_world_new(1, 1, sets, 2);
+    int32_t next = 0;
+
+    sim_disk_share(w->sim, 1, DISK_BYTES, DISK_BYTES - FREE_BYTES);
+    CHECK_EQ(node_topic(w, "careless", 1, NULL, 0), 0);
+    CHECK_EQ(node_topic(w, "steady", 1, settings, 2), 0);
+    for (int32_t i = 0; i < 700; i++) {
+        const struct node_batch b = {.producer_id = 8, .sequence = i, .n = 1, .fill = 8000};
+
+        CHECK_EQ(node_produce(w, "steady", 0, &b)->error_code, 0);
+        if (i >= 300 && produce(w, "careless", next) == 0)
+            next++;
+        CHECK(room(w) > LAST_SPACE * 3 / 4);
+        node_run(w, 100);
+    }
+    CHECK(produce(w, "careless", next) != 0);
+    node_world_drop(w);
+}

@@ -41,8 +41,14 @@ def test_a_stop_waits_until_the_absent_broker_is_in_sync(cluster):
 
 
 def test_the_wait_ends_after_its_timeout(cluster):
+    """If the node isn't stopped after all, the next node doesn't conclude that most nodes are stopping."""
     kill_second_node(cluster)
-    assert "node 3 has waited in vain" in cluster.node(3).weir("roll --before-stop 3 --timeout 2", code=1).stderr
+    for node_id in 3, 1:
+        assert f"node {node_id} has waited in vain" in cluster.node(3).weir(f"roll --before-stop {node_id} --timeout 2", code=1).stderr
+
+
+def test_an_unknown_id_fails_at_once(cluster):
+    assert "the cluster has no node 9" in cluster.node(1).weir("roll --before-stop 9", code=1).stderr
 
 
 def test_the_wait_ends_when_most_nodes_stop(cluster):
@@ -75,6 +81,33 @@ def test_two_brokers_that_are_told_to_stop_go_one_after_the_other(tmp_path):
     until("node 1 waits in turn", lambda: "It waits for node 2, which stops first" in again.output())
     queue = cluster.node(1).weir("configs --describe --broker-defaults").stdout.split("cluster.stopping=")[1].split()[0]
     assert [entry.split(":")[0] for entry in queue.split(",")] == ["2", "1"]
+
+
+def test_a_waiting_node_lets_the_node_pass_that_it_waits_for(tmp_path):
+    """Broker 4 runs, but a throttle keeps it out of sync. Its stop would hurt the topic `both` only if broker 3 stopped too."""
+    cluster = Cluster(tmp_path, (COMBINED,) + (BROKER,) * 3, settings=["balancer.mode=off", "min.insync.replicas=1"]).start()
+    first = cluster.node(1)
+    first.weir("topics --create --topic both --replica-assignment 3:4")
+    first.weir("topics --create --topic slow --replica-assignment 3:4 --config follower.replication.throttled.replicas=*")
+    first.weir("configs --alter --broker 4 --add-config follower.replication.throttled.rate=1")
+    cluster.node(4).stop()
+    first.weir("produce slow", input=("x" * 100_000 + "\n") * 200)
+    cluster.node(4).start()
+    clients.wait_in_sync(cluster, "both")
+    waiting = before_stop(cluster, 3)
+    waiting.wait_for_output("It waits for node 4, which isn't in sync yet: partition slow-0")
+    assert "it has no other node to wait for" in first.weir("roll --before-stop 4 --timeout 20").stdout
+    assert waiting.alive()
+
+
+def test_a_bootstrap_broker_that_hangs_is_not_taken_for_a_lost_quorum(tmp_path):
+    cluster = Cluster(tmp_path, (COMBINED,) * 3 + (BROKER,)).start()
+    kill_second_node(cluster)
+    hook = Process(tmp_path / "hook", [WEIR, "roll", "--before-stop", 3, "-b", cluster.node(4).bootstrap]).start()
+    hook.wait_for_output("It waits for node 2")
+    cluster.node(4).pause()
+    cluster.node(2).start()
+    assert hook.wait() == 0 and "it has no other node to wait for" in hook.output()
 
 
 def test_an_empty_command_is_refused_before_anything_waits_for_a_restart():

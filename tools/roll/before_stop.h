@@ -5,5 +5,6 @@
 #pragma once
 #include "tools/cli/tool.h"
 
-/* Returns when the broker should stop. The command fails if the broker still had to wait after `timeout_ms`. */
+/* Returns when the broker should stop. The command fails if the broker still had to wait after `timeout_ms`, or
+ * if the cluster has no such node. */
 void before_stop_wait(struct tool *t, int32_t node, int64_t timeout_ms);

@@ -2,7 +2,7 @@
 #include "cluster/stop_guard.h"
 #include "tests/check.h"
 
-enum { NODES = 6, VOTERS = 3, COPIES = 3, NOW_MS = 100000 };
+enum { NODES = 6, VOTERS = 3, COPIES = 3, NOW_MS = 1000000 };
 
 /* Broker N has the epoch N0. The first three are the voters, and the only partition is on the last three. */
 struct cluster {
@@ -11,7 +11,7 @@ struct cluster {
     struct view_replica replicas[COPIES];
     struct view_partition partition;
     struct view view;
-    char why[ROLL_WHY_MAX];
+    struct stop_obstacle obstacle;
 };
 
 static void cluster_init(struct cluster *c)
@@ -45,12 +45,12 @@ static void take_down(struct cluster *c, int32_t id)
 
 static enum stop_verdict decide(struct cluster *c, int32_t node, const char *queue)
 {
-    return stop_guard_decide(&c->view, SLICE(queue), node, c->why);
+    return stop_guard_decide(&c->view, SLICE(queue), node, &c->obstacle);
 }
 
 static bool waits_for(struct cluster *c, int32_t node, const char *queue, const char *text)
 {
-    return decide(c, node, queue) == STOP_SHOULD_WAIT && strstr(c->why, text);
+    return decide(c, node, queue) == STOP_SHOULD_WAIT && strstr(c->obstacle.why, text);
 }
 
 /* With one node down, only the nodes that share the quorum or a partition with it wait, and they name it. */
@@ -134,9 +134,9 @@ TEST(stop_guard, two_nodes_do_not_rely_on_each_other)
     struct cluster c;
 
     cluster_init(&c);
-    CHECK_EQ(decide(&c, 5, "5:50,4:40"), STOP_IS_HARMLESS);
-    CHECK(waits_for(&c, 4, "5:50,4:40", "node 5, which stops first"));
-    CHECK(waits_for(&c, 1, "2:20", "node 2, which stops first"));
+    CHECK_EQ(decide(&c, 5, "5:50:1000000,4:40:1000000"), STOP_IS_HARMLESS);
+    CHECK(waits_for(&c, 4, "5:50:1000000,4:40:1000000", "node 5, which stops first"));
+    CHECK(waits_for(&c, 1, "2:20:1000000", "node 2, which stops first"));
 }
 
 /* Voter 3 waits for voter 2, whose process runs, but is fenced. The restart that mends voter 2 mustn't wait in turn. */
@@ -146,8 +146,8 @@ TEST(stop_guard, two_nodes_do_not_wait_for_each_other)
 
     cluster_init(&c);
     take_down(&c, 2);
-    CHECK(waits_for(&c, 3, "3:30,2:20", "node 2, which is down"));
-    CHECK_EQ(decide(&c, 2, "3:30,2:20"), STOP_IS_HARMLESS);
+    CHECK(waits_for(&c, 3, "3:30:1000000,2:20:1000000", "node 2, which is down"));
+    CHECK_EQ(decide(&c, 2, "3:30:1000000,2:20:1000000"), STOP_IS_HARMLESS);
 }
 
 /* The entry of a broker that has restarted since holds up nobody, and neither does text that is no entry. */
@@ -156,8 +156,9 @@ TEST(stop_guard, ignores_old_and_malformed_entries)
     struct cluster c;
 
     cluster_init(&c);
-    CHECK_EQ(decide(&c, 4, "5:49,,5,:,5:,:50,5:50:1,9:90,99999999999:1,4:40"), STOP_IS_HARMLESS);
-    CHECK(waits_for(&c, 4, "4:39,x,5:50,4:40", "node 5"));
+    CHECK_EQ(decide(&c, 4, "5:49:1000000,,5,:,5:,:50,5:50:1,9:90:1000000,99999999999:1:1000000,4:40:1000000"),
+             STOP_IS_HARMLESS);
+    CHECK(waits_for(&c, 4, "4:39:1000000,x,5:50:1000000,4:40:1000000", "node 5"));
 }
 
 /* No node waits once more than half of the nodes that still run are stopping. */
@@ -167,9 +168,49 @@ TEST(stop_guard, does_not_wait_if_most_nodes_stop)
 
     cluster_init(&c);
     take_down(&c, 5);
-    CHECK_EQ(decide(&c, 4, "5:50,4:40,1:10"), STOP_SHOULD_WAIT);
-    CHECK_EQ(decide(&c, 4, "5:50,4:40,1:10,1:10"), STOP_SHOULD_WAIT);
-    CHECK_EQ(decide(&c, 4, "5:50,4:40,1:10,2:20"), STOP_IS_OF_WHOLE_CLUSTER);
+    CHECK_EQ(decide(&c, 4, "5:50:1000000,4:40:1000000,1:10:1000000"), STOP_SHOULD_WAIT);
+    CHECK_EQ(decide(&c, 4, "5:50:1000000,4:40:1000000,1:10:1000000,1:10:1000000"), STOP_SHOULD_WAIT);
+    CHECK_EQ(decide(&c, 4, "5:50:1000000,4:40:1000000,1:10:1000000,2:20:1000000"), STOP_IS_OF_WHOLE_CLUSTER);
     take_down(&c, 3);
-    CHECK_EQ(decide(&c, 4, "4:40,1:10"), STOP_SHOULD_WAIT);
+    CHECK_EQ(decide(&c, 4, "4:40:1000000,1:10:1000000"), STOP_SHOULD_WAIT);
+}
+
+/* An announcement after which no stop has come ends by itself, also if a controller with a wrong clock has dated it. */
+TEST(stop_guard, an_announcement_expires_unless_it_is_renewed)
+{
+    struct cluster c;
+
+    cluster_init(&c);
+    CHECK(waits_for(&c, 4, "5:50:880000", "node 5, which stops first"));
+    CHECK_EQ(decide(&c, 4, "5:50:840000"), STOP_IS_HARMLESS);
+    CHECK_EQ(decide(&c, 4, "5:50:9223372036854775807"), STOP_IS_HARMLESS);
+    CHECK(waits_for(&c, 4, "5:50:1,4:40:1000000,5:50:1000000", "node 5, which stops first"));
+    CHECK(waits_for(&c, 4, "4:40:1,5:50:1000000", "node 5, which stops first"));
+}
+
+/* A node that has waited in vain is about to stop, but is no sign that the whole cluster stops. */
+TEST(stop_guard, a_node_that_has_waited_in_vain_releases_nobody)
+{
+    struct cluster c;
+
+    cluster_init(&c);
+    CHECK_EQ(decide(&c, 4, "1:10:1000000,2:20:1000000,5:50:1000000"), STOP_IS_OF_WHOLE_CLUSTER);
+    CHECK(
+        waits_for(&c, 4, "1:10:1000000,2:20:1000000,5:50:1,5:50:1000000:late", "node 5, which stops first"));
+}
+
+/* A node learns that the node which it waits for is behind it, whether that node lacks a replica or metadata. */
+TEST(stop_guard, names_the_awaited_node_that_is_behind)
+{
+    struct cluster c;
+
+    cluster_init(&c);
+    c.replicas[1].in_sync = false;
+    CHECK(waits_for(&c, 4, "4:40:1000000,5:50:1000000", "node 5"));
+    CHECK_EQ(c.obstacle.node_behind, 5);
+    CHECK(waits_for(&c, 4, "5:50:1000000,4:40:1000000", "node 5"));
+    CHECK_EQ(c.obstacle.node_behind, -1);
+    c.voters[1].caught_up_ms = 0;
+    CHECK(waits_for(&c, 3, "3:30:1000000,2:20:1000000", "node 2"));
+    CHECK_EQ(c.obstacle.node_behind, 2);
 }

@@ -29,6 +29,7 @@ struct replacement {
     int32_t id;
     struct slice host; /* the new machine */
     uint16_t port;
+    const char *list;   /* cluster.nodes with the new machine */
     const char *lost;   /* the machine whose vote this run has removed, or NULL */
     int64_t lost_epoch; /* the broker epoch of the last process on that machine, or -1 */
     const char *found;  /* the machine on which the node runs in the end */
@@ -110,6 +111,47 @@ static bool check_survivors(const struct replacement *r, const struct view *v)
             return false;
     }
     return true;
+}
+
+/* Refuses a --with that can't be right, because the new machine could never join under it. */
+static bool check_new_machine(const struct replacement *r, const struct view *v)
+{
+    bool is_controller_port = r->port == CONTROLLER_PORT;
+
+    for (const struct view_voter *voter = v->voters; voter < v->voters + v->n_voters; voter++) {
+        is_controller_port |= voter->port == r->port;
+        if (voter->id != r->id && is_new_machine(r, voter)) {
+            tool_fail(r->t, "nothing was changed, because %s is node %d. Name the new machine in --with",
+                      entry_text(r->t, r->host, r->port), voter->id);
+            return false;
+        }
+    }
+    for (const struct view_broker *b = v->brokers; b < v->brokers + v->n_brokers; b++)
+        if (b->port == r->port && !is_controller_port) {
+            tool_fail(r->t,
+                      "nothing was changed, because %u is a port for clients. --with takes the controller's "
+                      "port, which is %d if you leave it out",
+                      r->port, CONTROLLER_PORT);
+            return false;
+        }
+    return true;
+}
+
+/* These are no errors: the name may exist only later or only inside the cluster's network, and one machine
+ * may run two nodes. */
+static void warn_of_doubtful_name(const struct replacement *r, const struct view *v)
+{
+    const char *host = arena_str(&r->t->arena, r->host);
+    struct addr address;
+    int n;
+
+    if (addr_resolve(r->t->io, host, r->port, &address, 1, &n) != E_OK)
+        tool_warn(r->t, "the name %s doesn't resolve on this machine; check its spelling", host);
+    for (const struct view_broker *b = v->brokers; b < v->brokers + v->n_brokers; b++)
+        if (b->id != r->id && !b->fenced && slice_is_caseless(b->host, host)) {
+            tool_warn(r->t, "broker %d runs on %s already", b->id, host);
+            return;
+        }
 }
 
 /* ---- 1. give up the lost machine ---- */
@@ -239,12 +281,24 @@ static bool await_new_machine(struct replacement *r)
     const struct view_voter *voter = view_voter(&v, r->id);
 
     r->found = entry_text(r->t, voter->host, voter->port);
-    if (!r->lost || strcmp(r->found, r->lost) != 0)
+    if (r->lost && strcmp(r->found, r->lost) == 0) {
+        tool_fail(
+            r->t,
+            "%s has returned, and is node %d again. Either keep it, or stop it and run this command again",
+            r->lost, r->id);
+        return false;
+    }
+    if (is_new_machine(r, voter))
         return true;
-    tool_fail(r->t,
-              "%s has returned, and is node %d again. Either keep it, or stop it and run this command again",
-              r->lost, r->id);
-    return false;
+    const char *expected = entry_text(r->t, r->host, r->port);
+
+    r->host = voter->host;
+    r->port = voter->port;
+    r->list = new_list(r, &v);
+    if (r->list)
+        tool_warn(r->t, "%s has become node %d, and not %s. So the right list is cluster.nodes=%s", r->found,
+                  r->id, expected, r->list);
+    return r->list != NULL;
 }
 
 /* ---- the command ---- */
@@ -264,13 +318,14 @@ static void replace(struct replacement *r)
         tool_fail(t, "%s", why);
         return;
     }
-    const char *list = check_survivors(r, &v) ? new_list(r, &v) : NULL;
+    r->list = check_survivors(r, &v) && check_new_machine(r, &v) ? new_list(r, &v) : NULL;
     const struct view_voter *voter = view_voter(&v, r->id);
     const bool has_old_voter = voter && !is_new_machine(r, voter);
 
-    if (!list)
+    if (!r->list)
         return;
-    rows_printf(&t->rows, "The new machine needs this setting: cluster.nodes=%s\n", list);
+    warn_of_doubtful_name(r, &v);
+    rows_printf(&t->rows, "The new machine needs this setting: cluster.nodes=%s\n", r->list);
     if (has_old_voter && !confirm_removal(r, &v, voter))
         return;
     if (flag_given(&t->flags, "dry-run"))
@@ -289,7 +344,7 @@ static void replace(struct replacement *r)
     row_begin(&t->rows, NULL);
     row_int(&t->rows, "node", r->id);
     row_str(&t->rows, "machine", r->found);
-    row_str(&t->rows, "clusterNodes", list);
+    row_str(&t->rows, "clusterNodes", r->list);
     row_print(&t->rows, "Node {node} runs on {machine}. It votes, and its replicas are in sync. No other "
                         "node needs a restart.\n");
     row_end(&t->rows);

@@ -141,8 +141,12 @@ def test_a_machine_with_another_name_replaces_a_lost_voter_while_the_others_keep
     assert "still runs" in machines.weir("cluster replace 3 --with d --yes", code=1).stderr
     assert "has only 3 machines" in machines.weir("cluster replace 4 --with d --dry-run", code=1).stderr
     c = machines.lose(3)
+    assert "b is node 2" in machines.weir("cluster replace 3 --with b --dry-run", code=1).stderr
+    assert "9092 is a port for clients" in machines.weir("cluster replace 3 --with d:9092 --dry-run", code=1).stderr
     d = machines.prepare_successor(3, "d").start(wait=False).wait_for_output("weir cluster replace 3 --with d:9093")
-    assert "cluster.nodes=a,b,d" in machines.weir("cluster replace 3 --with d --yes").stdout
+    mistyped = machines.weir("cluster replace 3 --with dd --yes").stderr
+    assert "the name dd doesn't resolve" in mistyped
+    assert "d has become node 3, and not dd. So the right list is cluster.nodes=a,b,d\n" in mistyped
     d.wait_ready()
     machines.check_without(a, restarts=False)
     b.kill()

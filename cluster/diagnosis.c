@@ -623,8 +623,28 @@ static bool may_have_replicas(const struct view *v, int32_t broker)
     return v->unlisted_replicas > 0;
 }
 
+/* Tells the operator how to replace the first fenced broker that votes. A drain wouldn't restore the vote. While
+ * a partition has no leader, that broker's disk may have the only copy of records, so there is no such advice. */
+static void advise_replacement(struct examination *x)
+{
+    const struct view *v = x->view;
+
+    if (v->controller < 0 || v->controllers_program == PROGRAM_KAFKA)
+        return;
+    for (const struct view_partition *p = v->partitions; p < v->partitions + v->n_partitions; p++)
+        if (p->leader < 0)
+            return;
+    for (const struct view_broker *b = v->brokers; b < v->brokers + v->n_brokers; b++)
+        if (broker_cause(x, b->id) == FINDING_BROKER_DOWN && view_voter(v, b->id)) {
+            add_advice(x, FINDING_BROKER_DOWN, FINDING_MAY_REPLACE_VOTER,
+                       (struct values){.n = 1, .detail = arena_printf(x->arena, "%d", b->id)});
+            return;
+        }
+}
+
 /* Tells the operator how to remove the first fenced broker, in case that broker doesn't return. An empty
- * broker that is a voter gets no such advice, because the quorum still needs that node. */
+ * broker gets no such advice if it is a voter, or may be the missing voter, because the quorum still needs
+ * that node. */
 static void advise_removal(struct examination *x)
 {
     const struct view_broker *b = x->view->brokers, *end = b + x->view->n_brokers;
@@ -638,7 +658,7 @@ static void advise_removal(struct examination *x)
         add_advice(x, FINDING_BROKER_DOWN, FINDING_MAY_DRAIN, broker);
         if (view_balances_itself(x->view))
             add_advice(x, FINDING_BROKER_DOWN, FINDING_MAY_AWAIT_REPLACEMENT, broker);
-    } else if (!view_voter(x->view, b->id)) {
+    } else if (!view_voter(x->view, b->id) && x->view->n_voters >= x->view->expected_voters) {
         add_advice(x, FINDING_BROKER_DOWN, FINDING_MAY_UNREGISTER, broker);
     }
 }
@@ -843,6 +863,7 @@ static void examine(struct examination *x)
     repairs_check(x);
     quorum_check(x);
     partitions_check(x);
+    advise_replacement(x);
     advise_removal(x);
     racks_check(x);
     balancer_check(x);

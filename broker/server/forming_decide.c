@@ -43,9 +43,13 @@ static void decide_join(const struct machine *v, int n, int self, const struct m
             predecessor = v[i].predecessor;
     }
     if (holder) {
-        set_decision(out, FORMING_REFUSE,
-                     "another node of cluster %s, at %s, has this node's id; choose another with --node-id",
-                     member->cluster_id, holder);
+        set_decision(out, FORMING_REFUSE, "another node of cluster %s, at %s, has this node's id; %s",
+                     member->cluster_id, holder,
+                     self < 0
+                         ? "choose another with --node-id"
+                         : "the id follows from this machine's place in cluster.nodes or "
+                           "controller.quorum.voters, so put this machine in the place of the one that it "
+                           "replaces, and correct node.id if that is set");
     } else if (predecessor && self >= 0) {
         set_decision(out, FORMING_WAIT,
                      "waits, because the machine at %s is node %d. If that machine is lost for good, run "

@@ -208,7 +208,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}The quorum has only some of its voters (weir status names them)"
-          action: "Start the other controllers; if they don't join by themselves, add them with weir metadata-quorum add-controller. If they were removed on purpose, unregister them, and take them out of cluster.nodes or controller.quorum.voters on every node."
+          action: "If you have begun weir cluster replace, start the new machine, and run that command again. Otherwise start the other controllers; if they don't join by themselves, add them with weir metadata-quorum add-controller. If the quorum is to stay smaller, unregister them, and take them out of cluster.nodes or controller.quorum.voters on every node."
 
       - alert: WeirQuorumAtRisk
         expr: max by (job, cluster) (weir_finding{finding="QUORUM_AT_RISK"})

@@ -22,6 +22,8 @@
 #include "quorum/metadata_messages.h"
 #include <strings.h>
 
+#define REPLACED_ADVICE "If one machine has replaced the other, turn the old one off"
+
 static bool is_cluster_action_authorized(const struct request *r)
 {
     return authorize(r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME);
@@ -183,7 +185,7 @@ static enum err peer_check(struct request *r, struct transport_peer **peer, cons
     if (is_from_second_machine(p, in))
         return refuse_second_machine(r, p, why);
     if (is_from_former_machine(p, in)) {
-        *why = arena_printf(&r->arena, "another machine is node %d now", p->node);
+        *why = arena_printf(&r->arena, "another machine is node %d now. " REPLACED_ADVICE, p->node);
         return E_INVALID_VOTER_KEY;
     }
     if (p->known && !uuid_eq(p->directory_id, in->directory_id) && is_peer_connected(p)) {
@@ -191,7 +193,8 @@ static enum err peer_check(struct request *r, struct transport_peer **peer, cons
         uuid_text(in->directory_id, a);
         uuid_text(p->directory_id, b);
         *why =
-            arena_printf(&r->arena, "its directory is %s, but node %d is connected from %s", a, p->node, b);
+            arena_printf(&r->arena, "its directory is %s, but node %d is connected from %s. " REPLACED_ADVICE,
+                         a, p->node, b);
         return E_INVALID_VOTER_KEY;
     }
     return E_OK;

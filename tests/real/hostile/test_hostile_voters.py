@@ -75,7 +75,7 @@ def send_false_identities(voter, cluster):
                     "it expects node 9": hello(peer.id, directory_id(peer), 9),
                     "it has this node's id and another directory": hello(voter.id, directory_id(peer), voter.id),
                     "it has a copy of this node's directory": hello(UNKNOWN_ID, directory_id(voter), voter.id),
-                    f"but node {peer.id} is connected from": hello(peer.id, directory_id(third), voter.id),
+                    f"but node {peer.id} is connected from.*turn the old one off": hello(peer.id, directory_id(third), voter.id),
                     "its node id or directory id is missing": hello(peer.id, bytes(16), voter.id)}
     for reason, wrong in wrong_hellos.items():
         with wire.Connection(voter.controller_address) as connection:

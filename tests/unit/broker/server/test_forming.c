@@ -194,6 +194,18 @@ TEST(forming, ends_with_a_signal_at_any_moment)
     heap_drop(settings.heap);
 }
 
+/* A voter at the place of a running node is told to correct the list, because another --node-id wouldn't help. */
+TEST(forming, a_machine_at_the_wrong_place_is_sent_to_the_list)
+{
+    const struct machine v[] = {
+        {.name = "a", .state = MACHINE_MEMBER, .cluster_id = "x", .loaded = true, .holder = "b:9092"},
+        {.name = "d"},
+        {.name = "c"}};
+
+    CHECK_EQ(decide(v, 3, 1).action, FORMING_REFUSE);
+    CHECK(strstr(decide(v, 3, 1).why, "place in cluster.nodes"));
+}
+
 /* A machine doesn't take the place of a machine with another name by itself, and tells the operator how to allow that. */
 TEST(forming, a_machine_with_another_name_waits_for_the_operator)
 {

@@ -5,6 +5,7 @@
 #include "cluster/balancer_status.h"
 #include "cluster/examination.h"
 #include "metadata/broker_health.h"
+#include "metadata/states.h"
 #include "proto/lag_codes.h"
 #include "proto/schema/NodeStatus.h"
 #include <stdckdint.h>

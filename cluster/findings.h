@@ -24,13 +24,6 @@ struct finding_kind {
 };
 extern const struct finding_kind finding_kinds[FINDING_KINDS];
 
-/* Returns true if the partition has fewer in-sync replicas than it should. The `adding` replicas, which a
- * reassignment is still adding, needn't be in sync yet. */
-static inline bool is_under_replicated(int in_sync, int replicas, int adding)
-{
-    return in_sync < replicas - adding;
-}
-
 /* Returns a + b, or INT64_MAX if the sum overflows. Use this for counts of records that a client or another
  * node has supplied, because such counts may be arbitrarily large. */
 static inline int64_t count_add(int64_t a, int64_t b)

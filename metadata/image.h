@@ -95,6 +95,11 @@ struct image {
 #include "metadata/kinds/kinds.def"
         };
     };
+    /* How many partitions are in these states. kinds/partition_sets.h has the numbers of further states. */
+    struct partition_counts {
+        int under_replicated; /* see is_under_replicated() */
+        int not_preferred;    /* the first replica doesn't lead */
+    } counts;
 };
 
 struct image_name {

@@ -1,5 +1,6 @@
 #include "metadata/pmap.h"
 #include "base/check.h"
+#include "base/cover.h"
 #include "metadata/pmap_node.h"
 #include "proto/bigend.h"
 
@@ -553,6 +554,7 @@ const struct pval *pmap_next(struct pmap_iter *it)
         }
         if (node->height)
             descend_leftmost(it, pnode_children(node)[i + 1]);
+        COVER(metadata_is_visited); /* tests count this mark, to find work that grows with the cluster */
         return node->val[i];
     }
     return NULL;

@@ -23,5 +23,11 @@ enum replica_state replica_state(const struct image *i, const struct image_parti
 /* Returns false if the broker's log directory `dir` has failed. A directory that isn't assigned yet counts as
  * online, and so does any directory of a broker that registers none. */
 bool broker_has_dir_online(const struct image_broker *b, struct uuid dir);
+/* Returns true if the partition has fewer in-sync replicas than it should. The `adding` replicas, which a
+ * reassignment is still adding, needn't be in sync yet. */
+static inline bool is_under_replicated(int in_sync, int replicas, int adding)
+{
+    return in_sync < replicas - adding;
+}
 const char *partition_state_name(enum partition_state s); /* returns a name such as "Online" */
 const char *replica_state_name(enum replica_state s);

@@ -1,17 +1,6 @@
 #include "broker/monitor/cluster_health.h"
-#include "cluster/findings.h"
+#include "metadata/kinds/partition_sets.h"
 #include "metadata/program.h"
-
-bool partition_is_moving(const struct image_partition *p)
-{
-    return p->n_adding > 0 || p->n_removing > 0;
-}
-
-/* Returns true if a replica is out of sync. Replicas that a reassignment is adding don't count. */
-static bool partition_is_under_replicated(const struct image_partition *p)
-{
-    return is_under_replicated(p->n_isr, p->n_replicas, p->n_adding);
-}
 
 /* Returns true if the broker's replica is out of the ISR, and has a leader to catch up with. A replica that a
  * reassignment is adding doesn't count, because its copy may take hours. */
@@ -28,16 +17,13 @@ static bool must_catch_up(const struct image_topic *t, const struct image_partit
 bool broker_is_caught_up(const struct image *image, int32_t broker, struct uuid incarnation)
 {
     const struct image_broker *b = image_broker(image, broker);
-    struct image_topics topics = image_topics_from(image, SLICE_NULL);
-    const struct image_topic *t;
-    const struct image_partition *p;
+    struct set_partitions own = set_partitions_all(image, broker);
 
     if (!b || b->reg.fenced || !uuid_eq(b->reg.incarnation, incarnation))
         return false;
-    while ((t = image_topics_next(&topics)))
-        for (struct image_partitions all = image_partitions_from(t, 0); (p = image_partitions_next(&all));)
-            if (must_catch_up(t, p, broker))
-                return false;
+    for (const struct image_partition *p; (p = set_partitions_next(&own));)
+        if (must_catch_up(own.topic, p, broker))
+            return false;
     return true;
 }
 
@@ -45,8 +31,6 @@ struct cluster_counts cluster_count(const struct image *image)
 {
     struct cluster_counts c = {0};
     const struct image_broker *b;
-    const struct image_topic *t;
-    const struct image_partition *p;
 
     if (!image)
         return c;
@@ -56,18 +40,12 @@ struct cluster_counts cluster_count(const struct image *image)
         c.kafka_brokers += program_of_node(image, b->reg.id) == PROGRAM_KAFKA;
         c.fenced += b->reg.fenced;
     }
-    struct image_topics topics = image_topics_from(image, SLICE_NULL);
-    while ((t = image_topics_next(&topics))) {
-        struct image_partitions all = image_partitions_from(t, 0);
-        c.topics++;
-        while ((p = image_partitions_next(&all))) {
-            c.partitions++;
-            c.offline += p->leader < 0;
-            c.under_replicated += partition_is_under_replicated(p);
-            c.moving += partition_is_moving(p);
-            c.not_preferred += p->leader != p->ids[0];
-        }
-    }
+    c.topics = (int)image->topics.count;
+    c.partitions = (int)image->n_partitions;
+    c.offline = (int)partition_set_size(image, SET_LEADERLESS);
+    c.moving = (int)partition_set_size(image, SET_MOVING);
+    c.under_replicated = image->counts.under_replicated;
+    c.not_preferred = image->counts.not_preferred;
     return c;
 }
 

@@ -9,9 +9,8 @@ struct cluster_counts {
     int topics;
     int partitions, offline, under_replicated, moving, not_preferred;
 };
-/* Counts the brokers, topics and partitions of `image`. All counts are zero if `image` is NULL. */
+/* Returns the counts of `image`, without visiting any partition. All counts are zero if `image` is NULL. */
 struct cluster_counts cluster_count(const struct image *image);
-bool partition_is_moving(const struct image_partition *p);
 /* Returns true if the broker's process with this incarnation id is unfenced, and the broker's replicas are in
  * their ISRs. Partitions without a leader are ignored, because they may wait for another broker that is
  * started only after this broker. Replicas that a reassignment is adding are ignored too, because no write

@@ -21,6 +21,7 @@
 #include "broker/services/registry/registry_port.h"
 #include "cluster/balancer_status.h"
 #include "cluster/findings.h"
+#include "metadata/kinds/partition_sets.h"
 #include "metadata/states.h"
 #include <stdio.h>
 
@@ -446,22 +447,24 @@ static struct topic_numbers *find_or_add_topic(struct collection *c, struct map 
     return t;
 }
 
-/* Adds this broker's replicas of the topic that no serving loop has reported, because they have never been
- * used, or their directory was offline at the start. */
-static void add_unused_partitions(struct collection *c, struct map *names, const struct image_topic *t)
+/* Adds this broker's replicas of a topic that no serving loop has reported, because they have never been used,
+ * or their directory was offline at the start. `ip` is the first partition that `own` has of the topic. Returns
+ * the first partition of the next topic, or NULL. */
+static const struct image_partition *add_unused_partitions(struct collection *c, struct map *names,
+                                                           struct set_partitions *own,
+                                                           const struct image_partition *ip)
 {
     struct numbers *n = &c->numbers;
     struct heap *heap = c->of->node->heap;
+    const struct image_topic *t = own->topic;
     struct topic_numbers *known = map_get(names, t->name);
     bool *seen = known ? heap_alloc(heap, t->partitions.count) : NULL;
-    struct image_partitions all = image_partitions_from(t, 0);
     const struct image_broker *self = image_broker(n->image, n->node_id);
-    const struct image_partition *ip;
 
     for (int i = known ? known->first : -1; i >= 0; i = n->partitions[i].next)
         if ((uint32_t)n->partitions[i].index < t->partitions.count)
             seen[n->partitions[i].index] = true;
-    while ((ip = image_partitions_next(&all))) {
+    for (; ip && own->topic == t; ip = set_partitions_next(own)) {
         struct partition_numbers *p = &n->partitions[n->n_partitions];
         if ((seen && seen[partition_index(ip)]) || !ids_has(partition_replicas(ip), n->node_id))
             continue;
@@ -479,6 +482,7 @@ static void add_unused_partitions(struct collection *c, struct map *names, const
         add_partition_to_totals(n, known, p);
     }
     heap_free(heap, seen);
+    return ip;
 }
 
 /* Adds the loops' counts to their topics. The loops count by topic id. */
@@ -513,7 +517,10 @@ static void topics_merge(struct collection *c, int partitions)
     struct topic_numbers *t = NULL;
     struct map names;
 
-    partitions += n->image ? (int)n->image->n_partitions : 0; /* room for the unused partitions */
+    /* The health checks and the brief reports show no partitions, and are frequent. */
+    const bool lists_unused = n->image && c->of->kind == COLLECT_ALL;
+
+    partitions += lists_unused ? (int)partition_set_size(n->image, n->node_id) : 0;
     n->partitions = arena_array(&c->arena, *n->partitions, partitions);
     n->topics = arena_array(&c->arena, *n->topics, partitions);
     map_init(&names, c->of->node->heap, (uint64_t)c->began_ns);
@@ -531,12 +538,11 @@ static void topics_merge(struct collection *c, int partitions)
             add_partition_to_totals(n, t, p);
         }
     }
-    if (n->image) {
-        struct image_topics topics = image_topics_from(n->image, SLICE_NULL);
-        const struct image_topic *it;
+    if (lists_unused) {
+        struct set_partitions own = set_partitions_all(n->image, n->node_id);
 
-        while ((it = image_topics_next(&topics)))
-            add_unused_partitions(c, &names, it);
+        for (const struct image_partition *ip = set_partitions_next(&own); ip;)
+            ip = add_unused_partitions(c, &names, &own, ip);
     }
     merge_topic_counts(c);
     map_drop(&names);

@@ -6,6 +6,7 @@
 #include "cluster/diagnosis.h"
 #include "cluster/image_view.h"
 #include "config/settings.h"
+#include "metadata/kinds/partition_sets.h"
 #include "proto/schema/BalancerStatus.h"
 
 enum { PROTOCOL_PLAINTEXT = 0 }; /* a value of endpoint.security_protocol */

@@ -4,6 +4,7 @@
 #include "broker/services/coordinator/coordinator.h"
 #include "cluster/overview.h"
 #include "config/topic_config.h"
+#include "metadata/kinds/partition_sets.h"
 #include "metadata/program.h"
 #include <stdlib.h>
 
@@ -154,28 +155,20 @@ static void topics_write(struct json *j, const struct image *image, const struct
 
 static void moves_write(struct json *j, const struct image *image)
 {
-    struct image_topics topics = image_topics_from(image, SLICE_NULL);
-    const struct image_topic *t;
-    int n = 0;
+    struct set_partitions moving = set_partitions_all(image, SET_MOVING);
+    const struct image_partition *p;
 
     json_open(j, "moves", '[');
-    while (n < OVERVIEW_MOVES_MAX && (t = image_topics_next(&topics))) {
-        struct image_partitions all = image_partitions_from(t, 0);
-        const struct image_partition *p;
+    for (int n = 0; n < OVERVIEW_MOVES_MAX && (p = set_partitions_next(&moving)); n++) {
+        /* p->ids has the replicas, then the ISR, then the replicas to remove, and then those to add. */
+        const int32_t *removing = p->ids + p->n_replicas + p->n_isr;
 
-        while (n < OVERVIEW_MOVES_MAX && (p = image_partitions_next(&all))) {
-            /* p->ids has the replicas, then the ISR, then the replicas to remove, and then those to add. */
-            const int32_t *removing = p->ids + p->n_replicas + p->n_isr;
-            if (!partition_is_moving(p))
-                continue;
-            json_open(j, NULL, '{');
-            json_text(j, "topic", t->name);
-            json_int(j, "partition", partition_index(p));
-            ids_write(j, "from", removing, p->n_removing);
-            ids_write(j, "to", removing + p->n_removing, p->n_adding);
-            json_close(j, '}');
-            n++;
-        }
+        json_open(j, NULL, '{');
+        json_text(j, "topic", moving.topic->name);
+        json_int(j, "partition", partition_index(p));
+        ids_write(j, "from", removing, p->n_removing);
+        ids_write(j, "to", removing + p->n_removing, p->n_adding);
+        json_close(j, '}');
     }
     json_close(j, ']');
 }

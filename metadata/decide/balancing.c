@@ -20,7 +20,7 @@ static bool may_unregister(const struct image *tip, int32_t id, struct ctl_out *
 
     if (!b || !b->reg.fenced || !broker_is_leaving(tip, id))
         return false;
-    walk_resume(w, tip, o);
+    walk_resume_set(w, tip, o, id);
     for (const struct image_partition *p; (p = walk_next(w));)
         if (ids_has(partition_replicas(p), id))
             return false;

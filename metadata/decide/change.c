@@ -909,7 +909,7 @@ static void bump_leader_epoch(struct changer *c, const struct change *ch)
     ctl_emit(c->out, RECORD_PARTITION_CHANGE, false)->partition_change = r;
 }
 
-/* A quick filter, which spares most partitions the cost of beginning a change. It reads only the tip. That is
+/* A quick filter, which spares the other partitions the cost of beginning a change. It reads only the tip. That is
  * enough, because no earlier change of this decision can make a further partition match. */
 static bool may_match_walk(const struct changer *c, const struct image_partition *p, enum change_walk what,
                            struct uuids dirs)
@@ -947,11 +947,15 @@ static void remove_from_isr(struct changer *c, const struct image_partition *p, 
 }
 
 /* Updates the ISR and the leader of the selected partitions, until the step has done enough work. Returns
- * true when all partitions have been visited. */
+ * true when all of them have been visited. */
 static bool change_matching_partitions(struct changer *c, struct walk *w, enum change_walk what,
                                        struct uuids dirs)
 {
-    walk_resume(w, c->tip, c->out);
+    const bool is_about_one_broker = (c->unclean == NOBODY || c->unclean == c->removed) &&
+                                     (c->unregistered == NOBODY || c->unregistered == c->removed);
+
+    ASSERT(is_about_one_broker);
+    walk_resume_set(w, c->tip, c->out, what == WALK_NO_LEADER ? SET_LEADERLESS : c->removed);
     for (const struct image_partition *p; (p = walk_next(w));) {
         if (!may_match_walk(c, p, what, dirs))
             continue;

@@ -153,7 +153,8 @@ bool changer_emit_change(struct changer *c, struct change *ch);
 /* Selects the partitions that changer_walk() changes. In each selected partition, the walk removes the
  * brokers c->removed and c->unclean from the ISR, updates the ELR, and elects a leader. */
 enum change_walk {
-    /* The partitions that have c->removed or c->unclean as leader, in the ISR or in the ELR. */
+    /* The partitions that have c->removed as leader, in the ISR or in the ELR. c->unclean and c->unregistered
+     * must be that broker too, or NOBODY. */
     WALK_ISR = 1,
     WALK_NO_LEADER = 2 /* the partitions without a leader */
 };

@@ -308,7 +308,10 @@ static bool is_election_due(const struct elections *s, const struct changer *c,
 static void elect_up_to_limit(struct elections *s, struct changer *c, const struct balance *b,
                               enum election type)
 {
-    walk_resume(&s->electing, c->tip, c->out);
+    if (type == ELECT_PREFERRED)
+        walk_resume(&s->electing, c->tip, c->out);
+    else
+        walk_resume_set(&s->electing, c->tip, c->out, SET_LEADERLESS);
     for (const struct image_partition *p; (p = walk_next(&s->electing));) {
         if (!is_election_due(s, c, p, b, type))
             continue;
@@ -327,9 +330,10 @@ static void elect_up_to_limit(struct elections *s, struct changer *c, const stru
 void decide_balance_leaders(const struct image *tip, const void *in, void *out, struct ctl_out *o)
 {
     struct elections *s = get_election_state(tip, o);
+    const bool is_balanced = !s->counting.begun && tip->counts.not_preferred == 0;
     struct changer c;
 
-    if (!count_leader_shares(s, tip, o))
+    if (is_balanced || !count_leader_shares(s, tip, o))
         return;
     changer_init(&c, tip, o, false);
     elect_up_to_limit(s, &c, in, ELECT_PREFERRED);
@@ -423,8 +427,15 @@ void decide_give_way(const struct image *tip, const void *in, void *out, struct 
     struct walk *w = walk_get_state(o);
     struct changer c;
 
+    /* While all replicas are healthy, only a reassignment can have something to do. A problem that is reported
+     * between two steps causes a decision of its own. */
+    const bool needs_only_moves = w->begun ? w->is_over_set : !health_has_problems(o->rules->health);
+
     changer_init(&c, tip, o, false);
-    walk_resume(w, tip, o);
+    if (needs_only_moves)
+        walk_resume_set(w, tip, o, SET_MOVING);
+    else
+        walk_resume(w, tip, o);
     for (const struct image_partition *p; (p = walk_next(w));) {
         if (p->leader == NOBODY || p->n_replicas == 1)
             continue;

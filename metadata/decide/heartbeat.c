@@ -94,7 +94,7 @@ static bool needs_leader_search(const struct image_broker *b, const struct broke
  * ended. */
 static bool search_leaderships(struct beat *s, const struct image *tip, int32_t id, struct ctl_out *o)
 {
-    walk_resume(&s->search, tip, o);
+    walk_resume_set(&s->search, tip, o, id);
     for (const struct image_partition *p; (p = walk_next(&s->search));)
         if (p->leader == id) {
             s->leads = true;

@@ -19,6 +19,7 @@
 #include "metadata/decide/change.h"
 #include "metadata/election/witnesses.h"
 #include "metadata/holds.h"
+#include "metadata/kinds/partition_sets.h"
 #include "proto/order.h"
 #include <stdlib.h>
 
@@ -183,15 +184,11 @@ static void leave_out_inactive_racks(struct placer *p)
  * count, because no other broker could lead it. */
 static bool is_a_preferred_leader(const struct image *tip, int32_t broker)
 {
-    struct image_topics topics = image_topics_from(tip, SLICE_NULL);
+    struct set_partitions own = set_partitions_all(tip, broker);
 
-    for (const struct image_topic *t; (t = image_topics_next(&topics));) {
-        struct image_partitions partitions = image_partitions_from(t, 0);
-
-        for (const struct image_partition *p; (p = image_partitions_next(&partitions));)
-            if (p->n_replicas > 1 && partition_replicas(p).v[0] == broker)
-                return true;
-    }
+    for (const struct image_partition *p; (p = set_partitions_next(&own));)
+        if (p->n_replicas > 1 && partition_replicas(p).v[0] == broker)
+            return true;
     return false;
 }
 

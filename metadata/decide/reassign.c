@@ -249,7 +249,7 @@ static void list_partition(const struct image_topic *t, int32_t index, ongoing *
 }
 
 /* Adds a topic's reassignments to the response, if the topic exists and has any. `v` has the numbers of the
- * `n` partitions to look at. If `v` is NULL, those are the partitions 0 to n - 1. */
+ * `n` partitions to look at. */
 static void list_topic(const struct image_topic *t, const int32_t *v, int32_t n,
                        struct ListPartitionReassignmentsResponse *resp, struct ctl_out *o)
 {
@@ -261,40 +261,31 @@ static void list_topic(const struct image_topic *t, const int32_t *v, int32_t n,
                     entry->partitions, n);
     entry->partitions.n = 0;
     for (int32_t i = 0; i < n; i++)
-        list_partition(t, v ? v[i] : i, entry, o);
+        list_partition(t, v[i], entry, o);
     if (entry->partitions.n == 0)
         return;
     entry->name = arena_copy(o->arena, t->name);
     resp->topics.n++;
 }
 
-static bool has_reassignment(const struct image_topic *t)
-{
-    struct image_partitions w = image_partitions_from(t, 0);
-    const struct image_partition *p;
-
-    while ((p = image_partitions_next(&w)))
-        if (p->n_adding || p->n_removing)
-            return true;
-    return false;
-}
-
-/* Lists the reassignments of all topics. The topics are counted first, because the response's array can't
- * grow. */
+/* Lists the reassignments of all topics. */
 static void list_all_topics(const struct image *tip, struct ListPartitionReassignmentsResponse *resp,
                             struct ctl_out *o)
 {
-    struct image_topics topics = image_topics_from(tip, SLICE_NULL);
-    int32_t n = 0;
+    struct set_partitions moving = set_partitions_all(tip, SET_MOVING);
+    const struct image_partition *p = set_partitions_next(&moving);
 
-    for (const struct image_topic *t; (t = image_topics_next(&topics));)
-        n += has_reassignment(t);
-    PROTO_ARRAY_NEW(o->arena, ListPartitionReassignmentsResponse_OngoingTopicReassignment, resp->topics, n);
+    PROTO_ARRAY_NEW(o->arena, ListPartitionReassignmentsResponse_OngoingTopicReassignment, resp->topics,
+                    (int32_t)min(partition_set_size(tip, SET_MOVING), tip->topics.count));
     resp->topics.n = 0;
-    topics = image_topics_from(tip, SLICE_NULL);
-    for (const struct image_topic *t; (t = image_topics_next(&topics));)
-        if (has_reassignment(t))
-            list_topic(t, NULL, (int32_t)t->partitions.count, resp, o);
+    while (p) {
+        const struct image_topic *t = moving.topic;
+        VECTOR(int32_t) indexes = {0};
+
+        for (; p && moving.topic == t; p = set_partitions_next(&moving))
+            *vector_add(o->work, &indexes) = partition_index(p);
+        list_topic(t, indexes.v, indexes.n, resp, o);
+    }
 }
 
 void decide_list_reassignments(const struct image *tip, const void *in, void *out, struct ctl_out *o)

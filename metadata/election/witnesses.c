@@ -1,4 +1,5 @@
 #include "metadata/election/witnesses.h"
+#include "metadata/kinds/partition_sets.h"
 
 static int32_t *ids_new(struct arena *a, int n)
 {
@@ -88,19 +89,14 @@ bool witnesses_may_predate(const struct image *image, int32_t broker, struct uui
 {
     const struct image_broker *b = image_broker(image, broker);
     const bool is_registered = b && uuid_eq(b->reg.incarnation, incarnation);
-    struct image_topics topics = image_topics_from(image, SLICE_NULL);
+    struct set_partitions own = set_partitions_all(image, broker);
 
-    for (const struct image_topic *t; (t = image_topics_next(&topics));) {
-        struct image_partitions partitions = image_partitions_from(t, 0);
+    for (const struct image_partition *p; (p = set_partitions_next(&own));) {
+        /* Until the image has this process's registration, any replica of the broker may still enter the ELR. */
+        const struct ids suspects = is_registered ? partition_elr(p) : partition_replicas(p);
 
-        for (const struct image_partition *p; (p = image_partitions_next(&partitions));) {
-            /* Until the image has this process's registration, any replica of the broker may still enter the
-             * ELR. */
-            const struct ids suspects = is_registered ? partition_elr(p) : partition_replicas(p);
-
-            if (ids_has(suspects, broker) && witnesses_are_kept(image, partition_replicas(p)))
-                return true;
-        }
+        if (ids_has(suspects, broker) && witnesses_are_kept(image, partition_replicas(p)))
+            return true;
     }
     return false;
 }

@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "metadata/invariant.h"
 #include "metadata/kinds/kinds.h"
+#include "metadata/kinds/partition_sets.h"
 #include "metadata/topic_name.h"
 #include "proto/records/TopicRecord.h"
 
@@ -434,7 +435,7 @@ static void uncount_partition(struct image *i, struct free_list *fl, const struc
     owner_subtract(i, fl, partition_owner(p), topics_amount(0, 1, partition_owner(p)));
 }
 
-/* Removes the topic with everything that belongs to it: its settings, its names in the two indexes, its
+/* Removes the topic with everything that belongs to it: its settings, its entries in the indexes, its
  * partitions' tiered storage, and its share of the users' accounts. */
 void replay_remove_topic(struct image *i, struct free_list *fl, const struct meta_record *r)
 {
@@ -451,6 +452,7 @@ void replay_remove_topic(struct image *i, struct free_list *fl, const struct met
 
     for (const struct image_partition *p; (p = image_partitions_next(&partitions));) {
         uncount_partition(i, fl, p);
+        partition_sets_update(i, fl, t->name, p, NULL);
         image_remove_tier(i, fl, t->id, partition_index(p));
     }
     owner_subtract(i, fl, t->owner, topics_amount(1, 0, t->owner));
@@ -502,6 +504,7 @@ static void adopt_early_partitions(struct image *i, struct free_list *fl, struct
         const struct slice owner = partition_owner(next->partition);
 
         owner_add(i, fl, owner, topics_amount(0, 1, owner));
+        partition_sets_update(i, fl, t->name, NULL, next->partition);
         next->partition->ref.refs++;
         pmap_put(&t->partitions, fl, &next->partition->ref);
         image_remove_existing(&i->early_partitions, fl, key);
@@ -517,8 +520,10 @@ static void put_partition(struct image *i, struct free_list *fl, const struct re
 
     ASSERT(t && r->index >= 0 && (uint32_t)r->index <= t->partitions.count);
     const uint32_t before = t->partitions.count;
+    struct image_partition *p = partition_make(fl, r);
 
-    pmap_put(&t->partitions, fl, &partition_make(fl, r)->ref);
+    partition_sets_update(i, fl, t->name, image_partition(t, r->index), p);
+    pmap_put(&t->partitions, fl, &p->ref);
     adopt_early_partitions(i, fl, t);
     i->n_partitions += t->partitions.count - before;
 }

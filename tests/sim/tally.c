@@ -47,6 +47,14 @@ void cover_reached(const char *name)
     counts->marks[i].reached++;
 }
 
+uint64_t tally_of_mark(const char *name)
+{
+    for (int i = 0; counts->marks[i].name; i++)
+        if (strcmp(counts->marks[i].name, name) == 0)
+            return counts->marks[i].reached;
+    return 0;
+}
+
 void tally_print(void)
 {
     for (int i = 0; i < TALLIES; i++)

@@ -10,4 +10,5 @@ enum tally {
 };
 void tally_share(void); /* call it before fork() */
 void tally_add(enum tally t, uint64_t n);
+uint64_t tally_of_mark(const char *name); /* how often COVER(name) was reached since tally_share() */
 void tally_print(void);

@@ -1,12 +1,12 @@
 /* DescribeProducers and DescribeLogDirs: the state of partitions, collected from the serving loops. */
 #include "base/call.h"
-#include "base/containers/vector.h"
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
 #include "broker/data/replica/partitions.h"
 #include "broker/data/storage/kept_logs.h"
 #include "broker/data/storage/store.h"
 #include "metadata/features.h"
+#include "metadata/kinds/partition_sets.h"
 #include "metadata/topic_name.h"
 #include "proto/schema/DescribeLogDirs.h"
 #include "proto/schema/DescribeProducers.h"
@@ -85,150 +85,163 @@ void describe_producers(struct request *r)
 
 /* ---- DescribeLogDirs ---- */
 
-/* A loop visits this many partitions in one step, because the balancer asks for all partitions again and
- * again. */
-enum { STEP_PARTITIONS = 2000 };
+/* The request's loop lists the requested replicas. The loops that own those replicas are then called twice: first
+ * to load the logs whose size isn't known yet, and then to describe the replicas. */
 
-struct replica_info {
+/* The request's loop lists this many replicas in each element of request_for_each(). */
+enum { REPLICAS_PER_ELEMENT = 4 };
+
+struct replica_part {
+    struct scatter_item item; /* after the second call, item.err is E_OK if the fields below have a result */
     struct slice topic;
-    int32_t index;
-    int32_t dir;
-    int64_t size;
-    int64_t lag; /* records that aren't copied yet, if `future` */
-    bool future; /* the replica is being moved to this directory */
+    struct replica_location at;
     struct traffic traffic;
 };
 
-/* The results of one loop. */
-struct found_list {
-    struct shard *shard;
-    struct msg next_step;
-    struct slice topic; /* with `index`, the partition at which the next step begins */
-    int32_t index;
-    bool loading; /* a replica's size isn't known yet */
-    VECTOR(struct replica_info) replica_info;
+/* One row of the response. A replica that is being moved to another directory has two rows. */
+struct replica_row {
+    const struct replica_part *part;
+    int32_t dir;
+    bool is_future; /* the replica is being moved to this directory */
 };
 
 struct log_dirs_call {
-    const struct DescribeLogDirsRequest *in;
+    struct scatter *scatter;
     bool with_traffic;
     struct DescribeLogDirsResponse_DescribeLogDirsResult *results;
+    int32_t n_parts;
+    int32_t n_elements;
+    /* The topic of the replica that was listed last, and the number after that replica's. */
+    struct slice topic;
+    int32_t next_index;
 };
 
-typedef struct DescribeLogDirsRequest_DescribableLogDirTopic requested_topic;
+struct log_dirs_shard {
+    struct msg loaded;
+    struct shard *shard;
+    bool is_loading; /* a replica's size isn't known yet */
+};
 
-static int compare_partitions(const void *a, const void *b)
+static void describe_replica(struct shard *shard, struct scatter_item *item);
+static void finish_describing(struct shard *shard);
+static void respond_log_dirs(struct scatter *s);
+
+/* Adds the partition to the request's work, if this broker has a replica of it. `p` may be NULL. */
+static void list_replica(struct log_dirs_call *c, const struct image_topic *t,
+                         const struct image_partition *p)
 {
-    const requested_topic *x = a, *y = b;
-    int32_t i = x->partitions.v[0], j = y->partitions.v[0];
+    struct request *r = c->scatter->request;
 
-    return i != j ? (i > j) - (i < j) : slice_cmp(x->topic, y->topic);
+    if (!p)
+        return;
+    if (!slice_eq(c->topic, t->name))
+        c->topic = arena_copy(&r->arena, t->name);
+    c->next_index = partition_index(p) + 1;
+    if (!ids_has(partition_replicas(p), r->net->node->id))
+        return;
+    struct replica_part *part = arena_alloc(&r->arena, sizeof(*part));
+
+    part->topic = c->topic;
+    part->item.id.index = partition_index(p);
+    scatter_set_destination(r, &part->item, t);
+    scatter_add(c->scatter, &part->item);
+    c->n_parts++;
 }
 
-/* Returns a copy of the request that is_partition_requested() can search: one entry for each requested
- * partition that exists, sorted. */
-static const struct DescribeLogDirsRequest *sorted_request_copy(struct request *r)
+/* Lists the broker's next few replicas. The last element lists all that are left, because topics may have been
+ * created since the elements were counted. */
+static void list_next_replicas(struct request *r, int32_t element, void *state)
 {
+    struct log_dirs_call *c = state;
+    struct set_partitions own = set_partitions_from(r->net->image, r->net->node->id, c->topic, c->next_index);
+    const int32_t limit = element == c->n_elements - 1 ? INT32_MAX : REPLICAS_PER_ELEMENT;
+    const struct image_partition *p;
+
+    for (int32_t n = 0; n < limit && (p = set_partitions_next(&own)); n++)
+        list_replica(c, own.topic, p);
+}
+
+static void list_named_replicas(struct log_dirs_call *c)
+{
+    const struct request *r = c->scatter->request;
     const struct DescribeLogDirsRequest *in = r->in;
-    size_t n = 0;
 
-    if (in->topics.n <= 0)
-        return in;
-    each (topic, in->topics)
-        n += (size_t)topic->partitions.n;
-    struct DescribeLogDirsRequest *sorted = arena_alloc(&r->arena, sizeof(*sorted));
+    each (named, in->topics) {
+        const struct image_topic *t = image_topic_by_name(r->net->image, named->topic);
 
-    sorted->topics.v = arena_array(&r->arena, requested_topic, n + 1);
-    each (t, in->topics) {
-        const struct image_topic *topic = image_topic_by_name(r->net->image, t->topic);
-
-        for (int32_t j = 0; topic && j < t->partitions.n; j++)
-            if (image_partition(topic, t->partitions.v[j]))
-                sorted->topics.v[sorted->topics.n++] =
-                    (requested_topic){.topic = t->topic, .partitions = {&t->partitions.v[j], 1}};
+        for (int32_t i = 0; t && i < named->partitions.n; i++)
+            list_replica(c, t, image_partition(t, named->partitions.v[i]));
     }
-    qsort(sorted->topics.v, (size_t)sorted->topics.n, sizeof(requested_topic), compare_partitions);
-    return sorted;
 }
 
-static bool is_partition_requested(const struct DescribeLogDirsRequest *in, struct slice topic, int32_t index)
+/* All loops are called, because the first loop reports the directories' space. */
+static void load_listed_replicas(void *state)
 {
-    const requested_topic key = {.topic = topic, .partitions = {&index, 1}};
-
-    if (in->topics.n <= 0)
-        return in->topics.n < 0; /* null means all partitions, and an empty list none */
-    return bsearch(&key, in->topics.v, (size_t)in->topics.n, sizeof(key), compare_partitions) != NULL;
+    scatter_send_to_all(((struct log_dirs_call *)state)->scatter);
 }
 
-static struct traffic find_traffic(const struct shard *shard, const struct image_topic *t, int32_t index)
+/* Returns the item's topic, or NULL if this broker has no such replica by the metadata of the shard's loop. That
+ * metadata may be older or newer than the metadata from which the replica was listed. */
+static const struct image_topic *find_topic_of_replica(const struct shard *shard,
+                                                       const struct scatter_item *item)
+{
+    const struct image_topic *t = image_topic_by_id(shard->owner->image, item->id.topic_id);
+    const struct image_partition *p = t ? image_partition(t, item->id.index) : NULL;
+    const bool is_own = p && ids_has(partition_replicas(p), shard->owner->node->id) &&
+                        partition_loop(shard->owner->node, t->name, item->id.index) == shard->owner;
+
+    return is_own ? t : NULL;
+}
+
+static void load_replica(struct shard *shard, struct scatter_item *item)
+{
+    struct log_dirs_shard *state = shard->state;
+    const struct image_topic *t = find_topic_of_replica(shard, item);
+
+    if (t)
+        state->is_loading |= store_load_for_locate(shard->owner->store, t, item->id.index);
+}
+
+static void on_replicas_loaded(struct msg *call)
+{
+    shard_return(container_of(call, struct log_dirs_shard, loaded)->shard);
+}
+
+static void await_replica_loads(struct shard *shard)
+{
+    struct log_dirs_shard *state = shard->state;
+
+    state->shard = shard;
+    if (state->is_loading)
+        store_await_loads(shard->owner->store,
+                          call_begin(shard->owner->loop, &state->loaded, on_replicas_loaded));
+    else
+        shard_return(shard);
+}
+
+static void describe_loaded_replicas(struct scatter *s)
+{
+    s->visit = describe_replica;
+    s->finish = finish_describing;
+    s->done = respond_log_dirs;
+    scatter_send(s);
+}
+
+/* Describes a replica, leader or not. A replica that was never used has no directory yet, and size 0. */
+static void describe_replica(struct shard *shard, struct scatter_item *item)
 {
     const struct log_dirs_call *c = shard->scatter->state;
-    struct partition *p =
-        partition_find_loaded(shard->owner->partitions, &(struct partition_id){t->id, index});
+    struct replica_part *part = container_of(item, struct replica_part, item);
+    const struct image_topic *t = find_topic_of_replica(shard, item);
 
-    return p && c->with_traffic ? partition_traffic(p) : (struct traffic){0};
-}
-
-/* Adds a replica, leader or not. A replica that was never used has no directory yet, and size 0. */
-static void add_replica(struct store *st, const struct image_topic *t, int32_t index, struct found_list *list)
-{
-    struct replica_location at;
-
-    if (!store_locate(st, t, index, &at))
+    if (!t || !store_locate(shard->owner->store, t, item->id.index, &part->at)) {
+        item->err = E_REPLICA_NOT_AVAILABLE;
         return;
-    const struct slice topic = arena_copy(&list->shard->arena, t->name);
-
-    *vector_add(&list->shard->arena, &list->replica_info) =
-        (struct replica_info){.topic = topic,
-                              .index = index,
-                              .dir = at.dir,
-                              .size = at.size,
-                              .traffic = find_traffic(list->shard, t, index)};
-    if (at.future_dir >= 0)
-        *vector_add(&list->shard->arena, &list->replica_info) = (struct replica_info){.topic = topic,
-                                                                                      .index = index,
-                                                                                      .dir = at.future_dir,
-                                                                                      .size = at.future_size,
-                                                                                      .lag = at.future_lag,
-                                                                                      .future = true};
-}
-
-static void load_replica(struct store *st, const struct image_topic *t, int32_t index,
-                         struct found_list *list)
-{
-    list->loading |= store_load_for_locate(st, t, index);
-}
-
-/* Calls `visit` for the requested replicas of this loop, one step at a time. Returns true after the last
- * replica; the next call then begins with the first again. */
-static bool visit_replicas(struct found_list *list, void (*visit)(struct store *, const struct image_topic *,
-                                                                  int32_t, struct found_list *))
-{
-    const struct log_dirs_call *c = list->shard->scatter->state;
-    struct serving_loop *owner = list->shard->owner;
-    struct image_topics topics = image_topics_from(owner->image, list->topic);
-    const struct image_topic *t;
-    const struct image_partition *p;
-    int seen = 0;
-
-    while ((t = image_topics_next(&topics))) {
-        struct image_partitions all =
-            image_partitions_from(t, slice_eq(t->name, list->topic) ? list->index : 0);
-
-        while ((p = image_partitions_next(&all))) {
-            if (seen++ == STEP_PARTITIONS) {
-                list->topic = arena_copy(&list->shard->arena, t->name);
-                list->index = partition_index(p);
-                return false;
-            }
-            if (ids_has(partition_replicas(p), owner->node->id) &&
-                partition_loop(owner->node, t->name, partition_index(p)) == owner &&
-                is_partition_requested(c->in, t->name, partition_index(p)))
-                visit(owner->store, t, partition_index(p), list);
-        }
     }
-    list->topic = SLICE_NULL;
-    return true;
+    struct partition *p = c->with_traffic ? partition_find_loaded(shard->owner->partitions, &item->id) : NULL;
+
+    if (p)
+        part->traffic = partition_traffic(p);
 }
 
 /* Adds the total and free space of each directory. Only the first serving loop does this. */
@@ -252,112 +265,90 @@ static void add_space(const struct serving_loop *owner, struct log_dirs_call *c)
     }
 }
 
-static void describe_loaded_replicas(struct msg *call)
+static void finish_describing(struct shard *shard)
 {
-    struct found_list *list = container_of(call, struct found_list, next_step);
-    struct shard *shard = list->shard;
-
-    if (!visit_replicas(list, add_replica)) {
-        loop_post(shard->owner->loop, call, describe_loaded_replicas);
-        return;
-    }
     if (shard->owner->index == 0)
         add_space(shard->owner, shard->scatter->state);
     shard_return(shard);
 }
 
-/* The first of a loop's two walks over its replicas: loads those whose size isn't known yet.
- * describe_loaded_replicas() makes the second walk. */
-static void load_replicas(struct msg *call)
+static int compare_rows(const void *a, const void *b)
 {
-    struct found_list *list = container_of(call, struct found_list, next_step);
-    struct serving_loop *owner = list->shard->owner;
-
-    if (!visit_replicas(list, load_replica))
-        loop_post(owner->loop, call, load_replicas);
-    else if (list->loading)
-        store_await_loads(owner->store, call);
-    else
-        loop_return(call);
-}
-
-static void describe_loop_replicas(struct shard *shard)
-{
-    struct found_list *list = shard->state;
-
-    list->shard = shard;
-    load_replicas(call_begin(shard->owner->loop, &list->next_step, describe_loaded_replicas));
-}
-
-static int compare_locations(const void *a, const void *b)
-{
-    const struct replica_info *x = a, *y = b;
+    const struct replica_row *x = a, *y = b;
 
     if (x->dir != y->dir)
         return x->dir < y->dir ? -1 : 1;
-    const int by_topic = slice_cmp(x->topic, y->topic);
+    const int by_topic = slice_cmp(x->part->topic, y->part->topic);
+    const int32_t i = x->part->item.id.index, j = y->part->item.id.index;
 
-    return by_topic ? by_topic : (x->index > y->index) - (x->index < y->index);
+    return by_topic ? by_topic : (i > j) - (i < j);
 }
 
-/* Fills the result for one directory from its `n` replicas, which are sorted by topic and partition. */
-static void fill_dir_result(struct request *r, const struct replica_info *all, int32_t n,
+/* Fills the result for one directory from its `n` rows, which are sorted by topic and partition. */
+static void fill_dir_result(struct request *r, const struct replica_row *rows, int32_t n,
                             struct DescribeLogDirsResponse_DescribeLogDirsResult *out)
 {
     struct DescribeLogDirsResponse_DescribeLogDirsTopic *topic = NULL;
-    struct DescribeLogDirsResponse_DescribeLogDirsPartition *p =
+    struct DescribeLogDirsResponse_DescribeLogDirsPartition *next =
         proto_new(&DescribeLogDirsResponse_DescribeLogDirsPartition_type, &r->arena, n);
 
     out->topics.v = proto_new(&DescribeLogDirsResponse_DescribeLogDirsTopic_type, &r->arena, n);
-    for (int32_t i = 0; i < n; i++, p++) {
-        if (!topic || !slice_eq(topic->name, all[i].topic)) {
+    for (const struct replica_row *row = rows; row < rows + n; row++) {
+        const struct replica_part *part = row->part;
+
+        if (row > rows && compare_rows(row - 1, row) == 0) /* the request has named the partition twice */
+            continue;
+        if (!topic || !slice_eq(topic->name, part->topic)) {
             topic = &out->topics.v[out->topics.n++];
-            topic->name = arena_copy(&r->arena, all[i].topic);
-            topic->partitions.v = p;
+            topic->name = part->topic;
+            topic->partitions.v = next;
         }
+        struct DescribeLogDirsResponse_DescribeLogDirsPartition *p = next++;
+        const struct traffic traffic = row->is_future ? (struct traffic){0} : part->traffic;
+
         topic->partitions.n++;
-        p->partition_index = all[i].index;
-        p->partition_size = all[i].size;
-        p->offset_lag = max(all[i].lag, 0);
-        p->is_future_key = all[i].future;
-        p->bytes_per_second = all[i].traffic.bytes_per_s;
-        p->growth = all[i].traffic.growth;
-        p->measured = all[i].traffic.measured;
+        p->partition_index = part->item.id.index;
+        p->partition_size = row->is_future ? part->at.future_size : part->at.size;
+        p->offset_lag = row->is_future ? max(part->at.future_lag, 0) : 0;
+        p->is_future_key = row->is_future;
+        p->bytes_per_second = traffic.bytes_per_s;
+        p->growth = traffic.growth;
+        p->measured = traffic.measured;
     }
 }
 
-/* Merges the replicas that the loops have found, and groups them by directory. */
+/* Groups the replicas that the loops have described by directory. */
 static void respond_log_dirs(struct scatter *s)
 {
     struct request *r = s->request;
     struct log_dirs_call *c = s->state;
+    struct replica_row *rows = arena_array(&r->arena, *rows, 2 * c->n_parts);
     int32_t n = 0;
 
-    scatter_each_shard (shard, s)
-        n += ((const struct found_list *)shard->state)->replica_info.n;
-    struct replica_info *all = arena_array(&r->arena, *all, n);
-    int32_t at = 0;
+    scatter_each (item, s) {
+        const struct replica_part *part = container_of(item, struct replica_part, item);
 
-    scatter_each_shard (shard, s) {
-        const struct found_list *list = shard->state;
-
-        each_value (replica, list->replica_info)
-            all[at++] = replica;
+        if (item->err)
+            continue;
+        rows[n++] = (struct replica_row){part, part->at.dir, .is_future = false};
+        if (part->at.future_dir >= 0)
+            rows[n++] = (struct replica_row){part, part->at.future_dir, .is_future = true};
     }
-    qsort(all, (size_t)n, sizeof(*all), compare_locations);
+    qsort(rows, (size_t)n, sizeof(*rows), compare_rows);
     for (int32_t from = 0, to; from < n; from = to) {
-        for (to = from; to < n && all[to].dir == all[from].dir; to++)
+        for (to = from; to < n && rows[to].dir == rows[from].dir; to++)
             ;
-        fill_dir_result(r, all + from, to - from, &c->results[all[from].dir]);
+        fill_dir_result(r, rows + from, to - from, &c->results[rows[from].dir]);
     }
     request_respond(r);
 }
 
 void describe_log_dirs(struct request *r)
 {
+    const struct DescribeLogDirsRequest *in = r->in;
     struct DescribeLogDirsResponse *out = r->out;
     struct config_list dirs = config_log_dirs(r->net->node->config);
-    struct scatter *s = scatter_new(r, NULL, describe_loop_replicas, respond_log_dirs);
+    struct scatter *s = scatter_new(r, load_replica, await_replica_loads, describe_loaded_replicas);
     struct log_dirs_call *c = arena_alloc(&r->arena, sizeof(*c));
 
     if (!authorize(r, OP_DESCRIBE, RES_CLUSTER, CLUSTER_NAME)) {
@@ -366,12 +357,20 @@ void describe_log_dirs(struct request *r)
         return;
     }
     s->state = c;
-    c->in = sorted_request_copy(r);
-    c->with_traffic = ((const struct DescribeLogDirsRequest *)r->in)->with_traffic;
-    s->shard_state_bytes = sizeof(struct found_list);
+    s->uses_no_logs = true;
+    s->shard_state_bytes = sizeof(struct log_dirs_shard);
+    c->scatter = s;
+    c->with_traffic = in->with_traffic;
     PROTO_ARRAY_NEW(&r->arena, DescribeLogDirsResponse_DescribeLogDirsResult, out->results, dirs.n);
     c->results = out->results.v;
     for (int i = 0; i < dirs.n; i++)
         out->results.v[i].log_dir = SLICE(dirs.v[i]);
-    scatter_send_to_all(s);
+    if (in->topics.n >= 0) {
+        list_named_replicas(c);
+        load_listed_replicas(c);
+        return;
+    }
+    /* A null list stands for all partitions. */
+    c->n_elements = (int32_t)(partition_set_size(r->net->image, r->net->node->id) / REPLICAS_PER_ELEMENT + 1);
+    request_for_each(r, c->n_elements, c, list_next_replicas, load_listed_replicas);
 }

@@ -2,6 +2,7 @@
 #include "broker/data/storage/store_internal.h"
 #include "log/dir/epoch_journal.h"
 #include "metadata/election/witnesses.h"
+#include "metadata/kinds/partition_sets.h"
 #include "net/backoff.h"
 
 enum { RETRY_MAX_MS = 1000 }; /* the longest back-off after a failed job */
@@ -162,13 +163,11 @@ static void write_entries(struct pool_job *job)
 static void maintain_files(struct pool_job *job)
 {
     struct epoch_writer *w = container_of(job, struct epoch_writer, job);
-    struct image_topics topics = image_topics_from(w->held->image, SLICE_NULL);
-    const struct image_topic *topic;
+    struct set_partitions own = set_partitions_all(w->held->image, w->node->id);
     int n_replicas = 0;
 
-    while ((topic = image_topics_next(&topics)))
-        for (int32_t i = 0; i < (int32_t)topic->partitions.count; i++)
-            n_replicas += needs_entry(w->node, image_partition(topic, i));
+    for (const struct image_partition *ip; (ip = set_partitions_next(&own));)
+        n_replicas += needs_entry(w->node, ip);
     w->err = epoch_journal_maintain(w->journal, n_replicas);
 }
 

@@ -6,6 +6,7 @@
 #include "proto/schema/CreateTopics.h"
 #include "proto/schema/IncrementalAlterConfigs.h"
 #include "proto/schema/UpdateFeatures.h"
+#include "tests/unit/metadata/recount.h"
 
 enum { ELECTION_TIMEOUT_MS = 5000 };
 
@@ -65,6 +66,8 @@ static void check_image(struct cluster *c, bool over)
 
     if (fault)
         test_fail(__FILE__, __LINE__, "%s", fault);
+    if (over)
+        check_partition_sets(ctl_image(c->w.c));
     image_report_faults(ctl_image(c->w.c), c->w.heap, fail_on_fault, &over);
     CHECK(image_equal(ctl_image(c->w.c), ctl_image(c->follower), c->w.heap));
 }

@@ -237,6 +237,10 @@ TEST(decision_steps, elections_scan_partitions_incrementally)
     CHECK_EQ(elected.replica_election_results.v[1].partition_result.n, away);
     CHECK(call_watched(&w, decide_balance_leaders, &b, &done, 0) > 2 * N / SEEN_COST / CTL_STEP_MAX);
     CHECK(done.elected == 0 && !done.more);
+    for (f.id = 2; f.id <= 3; f.id++) { /* unclean elections visit only the partitions without a leader */
+        f.epoch = image_broker(ctl_image(w.c), f.id)->reg.epoch;
+        ctl_world_call(&w, decide_fence_broker, &f, &fenced, 0);
+    }
     CHECK(call_watched(&w, decide_unclean_leaders, &b, &done, 0) > N / SEEN_COST / CTL_STEP_MAX);
     ctl_world_stop(&w);
 }

@@ -1,4 +1,4 @@
-/* Decisions that visit every partition run in steps, and have the same result as without steps. */
+/* Decisions that visit many partitions run in steps, and have the same result as without steps. */
 #include "base/check.h"
 #include "proto/schema/BrokerHeartbeat.h"
 #include "tests/unit/metadata/cluster_world.h"
@@ -83,16 +83,13 @@ static int led_by(struct cluster *c, int32_t leader, int32_t out)
     return led;
 }
 
-/* When the controller fences a broker, it scans and changes thousands of partitions in several steps, even if none of them is on that
- * broker. */
+/* When the controller fences a broker, it changes thousands of partitions in several steps. */
 TEST(partition_walks, fencing_is_incremental)
 {
     struct cluster c;
 
     start_three_brokers(&c);
     CHECK(fence(&c, 1) >= PARTITIONS / CTL_STEP_MAX);
-    CHECK_EQ(led_by(&c, 2, 1), PARTITIONS);
-    CHECK(fence(&c, 3) >= TURNS_MIN);
     CHECK_EQ(led_by(&c, 2, 1), PARTITIONS);
     cluster_stop(&c);
 }
@@ -121,7 +118,7 @@ TEST(partition_walks, controlled_shutdown_is_incremental)
     struct cluster c;
 
     start_three_brokers(&c);
-    CHECK(send_heartbeat(&c, 3, true, &resp) >= TURNS_MIN);
+    (void)send_heartbeat(&c, 3, true, &resp);
     CHECK(resp.should_shut_down);
     CHECK(send_heartbeat(&c, 1, true, &resp) >= PARTITIONS / CTL_STEP_MAX);
     CHECK(!resp.should_shut_down && !resp.is_fenced);

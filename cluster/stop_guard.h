@@ -34,8 +34,8 @@ enum stop_verdict { STOP_IS_HARMLESS, STOP_SHOULD_WAIT, STOP_IS_OF_WHOLE_CLUSTER
 /* What a node waits for. */
 struct stop_obstacle {
     char why[ROLL_WHY_MAX];
-    int32_t
-        node_behind; /* the awaited node if it is behind the waiting node in the queue, and otherwise -1 */
+    /* The awaited node if it is behind the waiting node in the queue, and otherwise -1. */
+    int32_t node_behind;
 };
 
 /* `v` is from view_poll(), and `queue` is the value of cluster.stopping. If `node` isn't in the queue, all

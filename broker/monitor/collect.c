@@ -517,10 +517,7 @@ static void topics_merge(struct collection *c, int partitions)
     struct topic_numbers *t = NULL;
     struct map names;
 
-    /* The health checks and the brief reports show no partitions, and are frequent. */
-    const bool lists_unused = n->image && c->of->kind == COLLECT_ALL;
-
-    partitions += lists_unused ? (int)partition_set_size(n->image, n->node_id) : 0;
+    partitions += n->image ? (int)partition_set_size(n->image, n->node_id) : 0; /* room for the unused ones */
     n->partitions = arena_array(&c->arena, *n->partitions, partitions);
     n->topics = arena_array(&c->arena, *n->topics, partitions);
     map_init(&names, c->of->node->heap, (uint64_t)c->began_ns);
@@ -538,7 +535,7 @@ static void topics_merge(struct collection *c, int partitions)
             add_partition_to_totals(n, t, p);
         }
     }
-    if (lists_unused) {
+    if (n->image) {
         struct set_partitions own = set_partitions_all(n->image, n->node_id);
 
         for (const struct image_partition *ip = set_partitions_next(&own); ip;)

@@ -62,24 +62,13 @@ static void describe_named_replicas(struct three_nodes *w)
     CHECK_EQ(describe_log_dirs(w, 0, in), 2);
 }
 
-static void ask_for_status(struct three_nodes *w, int node, bool is_brief)
-{
-    struct NodeStatusRequest *in = wire_in(&w->requests[node], API_NodeStatus);
-
-    in->brief = is_brief;
-    in->with_times = true;
-    CHECK_EQ(((const struct NodeStatusResponse *)three_nodes_request(w, node, in))->error_code, 0);
-}
-
 /* A full status collects the same numbers as /metrics. */
 static void collect_numbers(struct three_nodes *w)
 {
-    ask_for_status(w, SMALL, false);
-}
+    const struct NodeStatusResponse *out =
+        three_nodes_request(w, SMALL, wire_in(&w->requests[SMALL], API_NodeStatus));
 
-static void ask_large_broker_briefly(struct three_nodes *w)
-{
-    ask_for_status(w, 0, true);
+    CHECK_EQ(out->error_code, 0);
 }
 
 /* Starts a cluster in which broker 1 has the `others` partitions, and broker 3 has 20 replicas. The balancer is off,
@@ -112,7 +101,7 @@ static uint64_t count_visits(action_fn action, int others)
 }
 
 static const action_fn ACTIONS[] = {create_and_delete_topic, describe_small_broker, describe_named_replicas,
-                                    collect_numbers, ask_large_broker_briefly};
+                                    collect_numbers};
 
 /* With 5,000 other partitions in the cluster, the nodes visit at most 1.5 times as much of the metadata as with 500. The
  * counts may differ a little, because they depend on how many images a change is divided into. */

@@ -5,6 +5,7 @@
 #include "base/text/text.h"
 #include "base/time.h"
 #include "proto/schema/DescribeQuorum.h"
+#include "proto/schema/NodeStatus.h"
 #include "proto/schema/RemoveRaftVoter.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
@@ -28,8 +29,10 @@ struct replacement {
     int32_t id;
     struct slice host; /* the new machine */
     uint16_t port;
-    const char *lost;  /* the machine whose vote this run has removed, or NULL */
-    const char *found; /* the machine on which the node runs in the end */
+    const char *list;   /* cluster.nodes with the new machine */
+    const char *lost;   /* the machine whose vote this run has removed, or NULL */
+    int64_t lost_epoch; /* the broker epoch of the last process on that machine, or -1 */
+    const char *found;  /* the machine on which the node runs in the end */
     struct waiting waiting;
 };
 
@@ -70,6 +73,85 @@ static const char *new_list(const struct replacement *r, const struct view *v)
         list = arena_printf(&r->t->arena, "%s%s%s", list, id > 1 ? "," : "", entry);
     }
     return list;
+}
+
+/* Checks that the voter `id` can go along with the replacement. A voter that doesn't respond isn't judged. */
+static bool check_survivor(const struct replacement *r, int32_t id)
+{
+    struct tool *t = r->t;
+    struct NodeStatusRequest *in = session_request(t, API_NodeStatus);
+
+    in->node_id = id;
+    in->brief = true;
+    const struct client_call *call = session_try(t, client_node(id), API_NodeStatus, in);
+    const struct NodeStatusResponse *out = call->err ? NULL : call->out;
+
+    if (!out || out->error_code)
+        return true;
+    if (out->expected_voters > 0 && r->id > out->expected_voters)
+        tool_fail(t,
+                  "nothing was changed, because cluster.nodes has only %d machines. A broker that has joined "
+                  "needs only its node.id on the new machine",
+                  out->expected_voters);
+    else if (out->software_version.len == 0 || slice_starts_with(out->software_version, "0.4."))
+        tool_fail(t,
+                  "nothing was changed, because node %d runs weir 0.4.0 or older, which would never find the "
+                  "new machine. Upgrade that node first, or give the new machine the lost machine's name",
+                  id);
+    return !t->ended;
+}
+
+static bool check_survivors(const struct replacement *r, const struct view *v)
+{
+    for (const struct view_voter *voter = v->voters; voter < v->voters + v->n_voters; voter++) {
+        const struct view_broker *broker = view_broker(v, voter->id);
+        const bool is_survivor = voter->id != r->id && broker && !broker->fenced;
+
+        if (is_survivor && !check_survivor(r, voter->id))
+            return false;
+    }
+    return true;
+}
+
+/* Refuses a --with that can't be right, because the new machine could never join under it. */
+static bool check_new_machine(const struct replacement *r, const struct view *v)
+{
+    bool is_controller_port = r->port == CONTROLLER_PORT;
+
+    for (const struct view_voter *voter = v->voters; voter < v->voters + v->n_voters; voter++) {
+        is_controller_port |= voter->port == r->port;
+        if (voter->id != r->id && is_new_machine(r, voter)) {
+            tool_fail(r->t, "nothing was changed, because %s is node %d. Name the new machine in --with",
+                      entry_text(r->t, r->host, r->port), voter->id);
+            return false;
+        }
+    }
+    for (const struct view_broker *b = v->brokers; b < v->brokers + v->n_brokers; b++)
+        if (b->port == r->port && !is_controller_port) {
+            tool_fail(r->t,
+                      "nothing was changed, because %u is a port for clients. --with takes the controller's "
+                      "port, which is %d if you leave it out",
+                      r->port, CONTROLLER_PORT);
+            return false;
+        }
+    return true;
+}
+
+/* These are no errors: the name may exist only later or only inside the cluster's network, and one machine
+ * may run two nodes. */
+static void warn_of_doubtful_name(const struct replacement *r, const struct view *v)
+{
+    const char *host = arena_str(&r->t->arena, r->host);
+    struct addr address;
+    int n;
+
+    if (addr_resolve(r->t->io, host, r->port, &address, 1, &n) != E_OK)
+        tool_warn(r->t, "the name %s doesn't resolve on this machine; check its spelling", host);
+    for (const struct view_broker *b = v->brokers; b < v->brokers + v->n_brokers; b++)
+        if (b->id != r->id && !b->fenced && slice_is_caseless(b->host, host)) {
+            tool_warn(r->t, "broker %d runs on %s already", b->id, host);
+            return;
+        }
 }
 
 /* ---- 1. give up the lost machine ---- */
@@ -156,7 +238,8 @@ static const char *awaited_step(const struct replacement *r, const struct view *
     if (!broker || broker->fenced)
         return arena_printf(a, "node %d has yet to start", r->id);
     if (!voter || voter->caught_up_ms <= 0)
-        return arena_printf(a, "node %d has yet to become a voter", r->id);
+        return arena_printf(a, "node %d runs on %.*s, and has yet to become a voter", r->id,
+                            STR(broker->host));
     for (const struct view_partition *p = v->partitions; p < v->partitions + v->n_partitions; p++) {
         const struct view_replica *own = view_replica(p, r->id);
 
@@ -165,27 +248,57 @@ static const char *awaited_step(const struct replacement *r, const struct view *
     return behind > 0 ? arena_printf(a, "partitions that are still being copied: %d", behind) : NULL;
 }
 
+/* A machine that was only cut off returns with the process that has lost its vote. That process doesn't ask for
+ * the vote again (auto_join.h), and keeps the new machine out. */
+static bool has_lost_process_returned(const struct replacement *r, const struct view *v)
+{
+    const struct view_broker *broker = view_broker(v, r->id);
+
+    return r->lost_epoch >= 0 && broker && !broker->fenced && broker->epoch == r->lost_epoch;
+}
+
 /* A failed request doesn't end the wait, because any node may restart during a copy of many hours. */
 static bool await_new_machine(struct replacement *r)
 {
     struct view v;
     const char *awaited;
 
-    do
+    do {
         awaited = view_poll(r->t, client_any(), &v) ?: awaited_step(r, &v);
-    while (awaited && waiting_continue(r->t, &r->waiting, awaited));
+        if (has_lost_process_returned(r, &v)) {
+            waiting_end(r->t, &r->waiting);
+            tool_fail(
+                r->t,
+                "%s has returned, and is node %d again, but without a vote. To keep that machine, restart "
+                "its node. Otherwise stop it, and run this command again",
+                r->lost, r->id);
+            return false;
+        }
+    } while (awaited && waiting_continue(r->t, &r->waiting, awaited));
     if (awaited)
         return false;
     waiting_end(r->t, &r->waiting);
     const struct view_voter *voter = view_voter(&v, r->id);
 
     r->found = entry_text(r->t, voter->host, voter->port);
-    if (!r->lost || strcmp(r->found, r->lost) != 0)
+    if (r->lost && strcmp(r->found, r->lost) == 0) {
+        tool_fail(
+            r->t,
+            "%s has returned, and is node %d again. Either keep it, or stop it and run this command again",
+            r->lost, r->id);
+        return false;
+    }
+    if (is_new_machine(r, voter))
         return true;
-    tool_fail(r->t,
-              "%s has returned, and is node %d again. Either keep it, or stop it and run this command again",
-              r->lost, r->id);
-    return false;
+    const char *expected = entry_text(r->t, r->host, r->port);
+
+    r->host = voter->host;
+    r->port = voter->port;
+    r->list = new_list(r, &v);
+    if (r->list)
+        tool_warn(r->t, "%s has become node %d, and not %s. So the right list is cluster.nodes=%s", r->found,
+                  r->id, expected, r->list);
+    return r->list != NULL;
 }
 
 /* ---- the command ---- */
@@ -205,19 +318,23 @@ static void replace(struct replacement *r)
         tool_fail(t, "%s", why);
         return;
     }
-    const char *list = new_list(r, &v);
+    r->list = check_survivors(r, &v) && check_new_machine(r, &v) ? new_list(r, &v) : NULL;
     const struct view_voter *voter = view_voter(&v, r->id);
     const bool has_old_voter = voter && !is_new_machine(r, voter);
 
-    if (!list)
+    if (!r->list)
         return;
-    rows_printf(&t->rows, "The new machine needs this setting: cluster.nodes=%s\n", list);
+    warn_of_doubtful_name(r, &v);
+    rows_printf(&t->rows, "The new machine needs this setting: cluster.nodes=%s\n", r->list);
     if (has_old_voter && !confirm_removal(r, &v, voter))
         return;
     if (flag_given(&t->flags, "dry-run"))
         return;
     if (has_old_voter) {
+        const struct view_broker *broker = view_broker(&v, r->id);
+
         r->lost = entry_text(t, voter->host, voter->port);
+        r->lost_epoch = broker ? broker->epoch : -1;
         do
             remove_vote(r, directory_id);
         while (session_should_repeat(t));
@@ -227,7 +344,7 @@ static void replace(struct replacement *r)
     row_begin(&t->rows, NULL);
     row_int(&t->rows, "node", r->id);
     row_str(&t->rows, "machine", r->found);
-    row_str(&t->rows, "clusterNodes", list);
+    row_str(&t->rows, "clusterNodes", r->list);
     row_print(&t->rows, "Node {node} runs on {machine}. It votes, and its replicas are in sync. No other "
                         "node needs a restart.\n");
     row_end(&t->rows);
@@ -237,7 +354,7 @@ void cmd_cluster_replace(struct tool *t)
 {
     const int64_t timeout = flag_number(&t->flags, "timeout");
     const struct slice with = SLICE(flag_text(&t->flags, "with") ?: "");
-    struct replacement r = {.t = t};
+    struct replacement r = {.t = t, .lost_epoch = -1};
     int64_t id;
 
     if (!client_parse_address(with, &r.host, &r.port)) {

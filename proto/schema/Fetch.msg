@@ -30,6 +30,8 @@ request
             SyncedOffset        int64             12+   tag=0x7001 default=-1 ignorable
             # weir's own: the topic floods the follower's disk, which is in its last space (broker/data/replica/floods.h).
             LacksSpace          bool              12+   tag=0x7002 ignorable
+            # weir's own: consumers read the partition from this follower (broker/data/replica/follower_reads.h).
+            HasConsumers        bool              12+   tag=0x7003 ignorable
     ForgottenTopicsData         []ForgottenTopic  7+
         Topic                   string            7-12  ignorable entity=topicName
         TopicId                 uuid              13+   ignorable
@@ -37,6 +39,8 @@ request
     RackId                      string            11+   ignorable
     # weir's own: the follower knows weir's own fields of the response.
     RunsWeir                    bool              12+   tag=0x7000 ignorable
+    # weir's own: the follower fills in HasConsumers, and sends its consumers back to the leader when it lags.
+    ReportsConsumers            bool              12+   tag=0x7001 ignorable
 
 response
     ThrottleTimeMs                int32                     1+    ignorable

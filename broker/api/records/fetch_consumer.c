@@ -1,6 +1,8 @@
 /* A consumer's fetch. It reads committed records of the topics that it may read, from the leader or a
  * follower, within its quota. */
+#include "base/text/text.h"
 #include "broker/api/records/fetch_part.h"
+#include "broker/data/replica/follower_reads.h"
 #include "broker/data/replica/repair/repair.h"
 #include "broker/security/quotas.h"
 #include "config/client_racks.h"
@@ -32,6 +34,62 @@ int64_t fetch_consumer_max_bytes(const struct request *r, int64_t asked)
     return min(asked, min(limit, at_once));
 }
 
+/* The libraries that are redirected without having asked for it, because they follow a redirect, and go back
+ * to the leader when the follower fails. Other clients would be worse off than with the leader. For example,
+ * kafka-go's Client.Fetch takes a redirect for an empty partition, and librdkafka 2.0 stays with a dead
+ * follower for five minutes. Each version is that of the library's last fix of such a fault.
+ * tests/clients/test_zones.py tries the libraries. */
+static const struct library {
+    const char *name; /* the beginning of the name that the client gives in ApiVersions */
+    int64_t oldest[3];
+} REDIRECTED_LIBRARIES[] = {
+    {"apache-kafka-java", {3, 4, 0}},
+    {"librdkafka", {2, 1, 1}},
+    {"confluent-kafka", {2, 1, 1}}, /* for Python, Go and .NET, which have librdkafka's version numbers */
+    {"kgo", {1, 22, 4}},            /* franz-go */
+    {"sarama", {1, 61, 1}},
+};
+
+/* `version` is a text such as 3.9.1 or v1.22.4. Confluent's clients append -rdkafka-2.1.1 and the like. A part that isn't a number counts as 0. */
+static bool is_new_enough(const struct library *library, const char *version)
+{
+    const char *digits = version + (version[0] == 'v');
+    struct slice rest = slice_of(digits, strcspn(digits, "-")), part;
+
+    for (int i = 0; i < 3; i++) {
+        int64_t number;
+
+        if (!slice_cut(&rest, '.', &part) || !slice_int(part, 0, INT32_MAX, &number))
+            number = 0;
+        if (number != library->oldest[i])
+            return number > library->oldest[i];
+    }
+    return true;
+}
+
+static bool follows_redirects(const struct request *r)
+{
+    const struct client_software client = request_software(r);
+
+    for (size_t i = 0; i < sizeof(REDIRECTED_LIBRARIES) / sizeof(REDIRECTED_LIBRARIES[0]); i++)
+        if (slice_starts_with(SLICE(client.name), REDIRECTED_LIBRARIES[i].name))
+            return is_new_enough(&REDIRECTED_LIBRARIES[i], client.version);
+    return false;
+}
+
+/* Returns the rack that the consumer names, or else the rack of its address. */
+static struct slice find_rack(struct request *r)
+{
+    const struct FetchRequest *in = r->in;
+    const struct config *config = r->net->config;
+
+    if (config_list(config, C_client_rack_ranges).n == 0)
+        return fetch_has_replica_selector(config) ? in->rack_id : SLICE("");
+    if (in->rack_id.len > 0 || !follows_redirects(r))
+        return in->rack_id;
+    return arena_copy(&r->arena, config_client_rack(config, r->peer->ip));
+}
+
 static void consumer_begin(struct request *r, struct fetch_reader *reader)
 {
     const struct FetchRequest *in = r->in;
@@ -41,9 +99,8 @@ static void consumer_begin(struct request *r, struct fetch_reader *reader)
     reader->may_read_followers = r->version >= FOLLOWERS_FROM;
     reader->files = request_held_files(r);
     reader->user = request_user_hash(r);
-    reader->rack = in->rack_id;
-    if (reader->rack.len == 0)
-        reader->rack = arena_copy(&r->arena, config_client_rack(r->net->config, r->peer->ip));
+    reader->rack = reader->may_read_followers ? find_rack(r) : SLICE("");
+    reader->peer = *r->peer;
 }
 
 static bool consumer_authorize(struct request *r, const struct fetch_reader *reader, struct slice topic)
@@ -64,19 +121,25 @@ static bool consumer_charge(struct request *r, int64_t bytes, int64_t throttled_
 
 /* ---- on the partition's loop ---- */
 
-/* Returns a replica in the consumer's rack, if this leader is to send the consumer there
- * (replica.selector.class). Returns -1 if the consumer stays with this broker. */
-static int32_t find_nearer_replica(const struct fetch_read *read)
+/* Returns true if this leader leaves the consumer to a follower in the consumer's rack. */
+static bool redirect_to_follower(const struct fetch_read *read)
 {
-    const struct replication *rep = partition_replication(read->partition);
-    const bool can_be_redirected = read->reader->rack.len > 0 && read->reader->may_read_followers;
+    if (read->reader->rack.len == 0 || partition_replication(read->partition)->role != ROLE_LEADER)
+        return false;
+    const struct consumer_in_rack consumer = {.rack = read->reader->rack,
+                                              .peer = read->reader->peer,
+                                              .offset = read->part->offset,
+                                              .is_new_request = read->is_first,
+                                              .accepts_any_follower =
+                                                  fetch_has_replica_selector(read->owner->config)};
+    const int32_t follower = partition_redirect_consumer(read->partition, &consumer);
 
-    if (!can_be_redirected || rep->role != ROLE_LEADER || !fetch_selects_replicas(read->owner))
-        return -1;
-    const int32_t nearest = partition_nearest_replica(read->owner->partitions, read->partition,
-                                                      read->reader->rack, read->part->offset);
-
-    return nearest == rep->self ? -1 : nearest;
+    if (follower == REDIRECT_NONE)
+        return false;
+    read->part->nearest = follower == REDIRECT_UNDER_WAY ? -1 : follower;
+    read->part->is_idle = false;
+    read->found->is_urgent = true;
+    return true;
 }
 
 static enum err find_committed_records(const struct fetch_read *read)
@@ -151,6 +214,11 @@ static enum err consumer_read(const struct fetch_read *read)
 
     if (may_have_diverged(p))
         return E_NOT_LEADER_OR_FOLLOWER;
+    if (partition_replication(p)->role == ROLE_FOLLOWER) {
+        if (read->reader->rack.len > 0 && !partition_keeps_up_with_leader(p))
+            return E_NOT_LEADER_OR_FOLLOWER;
+        partition_note_consumer(read->partition);
+    }
     if (part->offset < part->log_start && partition_start_is_unconfirmed(p))
         return E_KAFKA_STORAGE_ERROR; /* clients retry */
     if (part->last_fetched_epoch >= 0) {
@@ -171,8 +239,7 @@ static enum err consumer_read(const struct fetch_read *read)
         return E_OFFSET_OUT_OF_RANGE; /* the log has yet to follow the start in the metadata */
     if (in_log && part->offset > part->hw)
         return E_OK; /* the records haven't committed, so consumers don't see them yet */
-    part->nearest = find_nearer_replica(read);
-    if (part->nearest >= 0)
+    if (redirect_to_follower(read))
         return E_OK;
     if (in_log && part->offset == part->hw)
         return E_OK;

@@ -6,6 +6,7 @@
 #include "broker/api/handlers.h"
 #include "broker/api/records/fetch_part.h"
 #include "broker/data/replica/floods.h"
+#include "broker/data/replica/follower_reads.h"
 #include "broker/data/replica/repair/repair.h"
 #include "broker/data/storage/throttle.h"
 #include "broker/node/lost_brokers.h"
@@ -34,6 +35,7 @@ static void follower_begin(struct request *r, struct fetch_reader *reader)
     if (!reader->is_broker)
         return;
     reader->runs_weir = in->runs_weir;
+    reader->reports_consumers = in->reports_consumers;
     request_exempt_from_quota(r);
     lost_brokers_remove(r->net->node->lost_brokers, reader->replica);
 }
@@ -70,13 +72,17 @@ static bool is_throttle_exceeded(const struct serving_loop *owner, struct thrott
 }
 
 /* Returns true if consumers may come to depend on the follower's high watermark. They do if they read from
- * followers. They also do if the follower becomes the leader with an ISR below min.insync.replicas: the
+ * that follower. They also do if the follower becomes the leader with an ISR below min.insync.replicas: the
  * follower can't raise the high watermark then, and would hide records that were acknowledged. */
 static bool consumers_may_need_follower_hw(const struct fetch_read *read)
 {
     const struct replication *rep = partition_replication(read->partition);
 
-    return replication_isr_size(rep) <= rep->min_isr || fetch_selects_replicas(read->owner);
+    if (replication_isr_size(rep) <= rep->min_isr)
+        return true;
+    if (!read->reader->reports_consumers)
+        return fetch_has_replica_selector(read->owner->config);
+    return read->part->has_consumers || partition_has_just_redirected(read->partition);
 }
 
 /* True if the follower has to learn the log's start or the high watermark now. */
@@ -182,6 +188,7 @@ static enum err follower_read(const struct fetch_read *read)
     if (err || !follower)
         return E_NOT_LEADER_OR_FOLLOWER;
     exchange_copied_offsets(read, follower);
+    follower->reports_consumers = reader->reports_consumers;
     partition_note_follower_space(p, reader->replica, part->lacks_space);
     part->hw = partition_hw(p);
     part->last_stable = partition_last_stable(p);

@@ -4,9 +4,9 @@
 #include "broker/data/replica/records.h"
 #include "broker/data/replica/repair/repair.h"
 
-bool fetch_selects_replicas(const struct serving_loop *owner)
+bool fetch_has_replica_selector(const struct config *config)
 {
-    const char *selector = config_str(owner->config, C_replica_selector_class);
+    const char *selector = config_str(config, C_replica_selector_class);
 
     return selector && *selector;
 }
@@ -32,6 +32,7 @@ void fetch_part_ask(struct fetch_part *part, const struct FetchRequest_FetchPart
     part->synced = in->synced_offset;
     part->known_hw = in->high_watermark;
     part->lacks_space = in->lacks_space;
+    part->has_consumers = in->has_consumers;
     part->owes_epoch = in->owes_epoch;
 }
 
@@ -150,10 +151,10 @@ void fetch_part_read(const struct fetch_read *read, enum err err)
     if (!err)
         err = check_and_read(read);
     part->err = err;
-    /* More waiting doesn't help a reader that gets an error, must truncate, or is sent to another replica. */
+    /* More waiting doesn't help a reader that gets an error, or must truncate. */
     const bool has_failed = err && err != E_PENDING;
 
-    if (has_failed || part->diverging.epoch >= 0 || part->nearest >= 0) {
+    if (has_failed || part->diverging.epoch >= 0) {
         part->is_idle = false;
         read->found->is_urgent = true;
     }

@@ -38,8 +38,9 @@ struct fetch_part {
     int64_t own_start; /* the follower's log start offset */
     /* The offset up to which the follower has synced its log to its disk; -1 if the request doesn't say. */
     int64_t synced;
-    int64_t known_hw; /* the high watermark that the follower knows; INT64_MAX if the request doesn't say */
-    bool lacks_space; /* true if the follower's disk has no room for this topic (replica/floods.h) */
+    int64_t known_hw;   /* the high watermark that the follower knows; INT64_MAX if the request doesn't say */
+    bool lacks_space;   /* true if the follower's disk has no room for this topic (replica/floods.h) */
+    bool has_consumers; /* true if consumers read the partition from the follower */
     /* True if the follower hasn't stored the leader's epoch on its disk yet. Until it has, its fetch offset
      * doesn't count as an acknowledgement of records. */
     bool owes_epoch;
@@ -92,14 +93,16 @@ struct fetch_reader {
     const struct fetch_kind *kind;
     int32_t replica; /* the follower's broker id; -1 for a consumer */
     int64_t replica_epoch;
-    bool is_broker; /* true for a follower that has the right CLUSTER_ACTION */
-    bool runs_weir; /* true for a follower that runs weir, and so knows weir's own fields of Fetch */
+    bool is_broker;         /* true for a follower that has the right CLUSTER_ACTION */
+    bool runs_weir;         /* true for a follower that runs weir, and so knows weir's own fields of Fetch */
+    bool reports_consumers; /* true for a follower that fills in fetch_part.has_consumers */
     bool reads_committed;
     bool may_read_followers;  /* true if the consumer can read from a follower (KIP-392) */
     bool is_malformed;        /* true if max.bytes is negative, or if the isolation level is unknown */
     struct held_files *files; /* counts the files that a consumer's fetches keep open; NULL for a follower */
     uint64_t user;            /* The consumer's user, as a hash from request_user_hash(). */
-    struct slice rack;
+    struct slice rack; /* the consumer's rack; empty if the consumer is never sent to another replica */
+    struct addr peer;
     int64_t min_bytes, max_bytes;
     int64_t deadline;            /* the time, by the loop's clock, at which max.wait is over */
     struct stopwatch *stopwatch; /* the request's stopwatch, which only the request's loop may use */
@@ -136,9 +139,7 @@ extern const struct fetch_kind fetch_by_consumer, fetch_by_follower;
 /* Returns the max.bytes that a consumer has asked for, lowered to fetch.max.bytes and to what the consumer's
  * quota allows at once. */
 int64_t fetch_consumer_max_bytes(const struct request *r, int64_t asked);
-/* Returns true if leaders redirect consumers to followers (KIP-392), because replica.selector.class is
- * set. */
-bool fetch_selects_replicas(const struct serving_loop *owner);
+bool fetch_has_replica_selector(const struct config *config); /* true if replica.selector.class is set */
 
 /* Initializes `part`, which is the state of one partition in a fetch. `part` must be zeroed before. */
 void fetch_part_init(struct fetch_part *part, struct slice topic, struct uuid topic_id, int32_t index);

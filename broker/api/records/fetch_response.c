@@ -107,6 +107,16 @@ struct response {
     const struct fetch_part *first; /* the first part of the last topic in `topics` */
 };
 
+/* Returns true if the error must come with a redirect to the leader. After an error alone, librdkafka stays
+ * with a follower for up to five minutes, because the leader hasn't changed. An error about the leader epoch
+ * needs no redirect: it ends when the consumer and this broker have the same metadata. */
+static bool sends_back_to_leader(const struct response *x, const struct fetch_part *part)
+{
+    const bool is_about_epoch = part->err == E_FENCED_LEADER_EPOCH || part->err == E_UNKNOWN_LEADER_EPOCH;
+
+    return x->reader->rack.len > 0 && !part->is_refused && !is_about_epoch;
+}
+
 static void fill_error(struct response *x, const struct fetch_part *part,
                        struct FetchResponse_PartitionData *out)
 {
@@ -121,6 +131,8 @@ static void fill_error(struct response *x, const struct fetch_part *part,
     /* Only a follower whose offset is outside the log gets the offsets, which it needs to start again. */
     if (!is_outside_log || x->reader->replica < 0)
         out->high_watermark = out->last_stable_offset = out->log_start_offset = -1;
+    if (sends_back_to_leader(x, part)) /* the id is -1 on the leader itself */
+        out->preferred_read_replica = new_leaders_look_up(&x->leaders, &part->id.topic_id, part->id.index).id;
     if (x->r->version >= 12 && has_other_leader) {
         struct new_leader now = new_leaders_look_up(&x->leaders, &part->id.topic_id, part->id.index);
 

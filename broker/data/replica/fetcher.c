@@ -2,6 +2,7 @@
 #include "base/call.h"
 #include "broker/data/replica/copy_window.h"
 #include "broker/data/replica/fetch_memory.h"
+#include "broker/data/replica/follower_reads.h"
 #include "broker/data/replica/leader_watch.h"
 #include "broker/data/replica/partitions_internal.h"
 #include "broker/data/storage/throttle.h"
@@ -451,6 +452,7 @@ static void fill_partition(struct fetch_stream *s, struct partition *p,
     out->high_watermark = p->rep.hw;
     out->synced_offset = log_synced(p->log);
     out->lacks_space = follower_lacks_space(p);
+    out->has_consumers = partition_has_consumers(p);
     out->owes_epoch = partition_owes_epoch(p, p->rep.leader_epoch);
     s->batch_max = max(s->batch_max, log_settings(p->log)->max_message_bytes);
 }
@@ -523,6 +525,7 @@ static struct FetchRequest *build_request(struct fetch_stream *s)
     in->min_bytes = fetch_pool_limit(s->buffer.pool, config_int(owner->config, C_replica_fetch_min_bytes));
     in->max_bytes = is_catching_up(s) ? s->turn.bytes : response_bytes_max(s);
     in->runs_weir = true;
+    in->reports_consumers = true;
     in->session_id = s->session;
     in->session_epoch = s->kind == STREAM_STEADY ? s->session_epoch : NO_SESSION;
     if (s->session_epoch == 0) /* the request names all partitions, and so finds their limit anew */
@@ -785,6 +788,17 @@ static enum fetch_progress take_progress(struct fetch_stream *s)
     return s->busy && s->turn.state != TURN_WAITING ? FETCH_WAITING : FETCH_IDLE;
 }
 
+/* The consumers of a follower that can't reach its leader must go to that leader (follower_reads.h). */
+static void wake_consumers(const struct fetchers *f, const struct leader *l)
+{
+    list_each (it, &f->ps->loaded) {
+        struct partition *p = container_of(it, struct partition, link);
+
+        if (p->following.leader == l)
+            watchers_wake_consumers(p);
+    }
+}
+
 /* Tells the leader's watch what the streams have shown. Cancels the requests that are stuck: a stalled
  * response whose memory others need, and silent requests to a leader that is reachable again. Returns true if
  * the leader needs further checks. */
@@ -792,6 +806,7 @@ static bool check_leader(struct fetchers *f, struct leader *l, int64_t late_ms)
 {
     enum fetch_progress of_stream[STREAM_KINDS];
     enum fetch_progress progress = FETCH_IDLE;
+    const bool was_unreachable = leader_watch_is_unreachable(&l->watch);
 
     for (int kind = 0; kind < STREAM_KINDS; kind++) {
         of_stream[kind] = take_progress(&l->streams[kind]);
@@ -804,6 +819,8 @@ static bool check_leader(struct fetchers *f, struct leader *l, int64_t late_ms)
         for (int kind = 0; kind < STREAM_KINDS; kind++)
             if (of_stream[kind] == FETCH_WAITING)
                 channel_cancel(f->channels[kind], l->id);
+    if (!was_unreachable && leader_watch_is_unreachable(&l->watch))
+        wake_consumers(f, l);
     return progress != FETCH_IDLE || leader_watch_is_active(&l->watch);
 }
 

@@ -149,6 +149,8 @@ void partition_apply_metadata(struct partitions *ps, struct partition *p)
         watchers_wake_followers(p); /* a follower that has left the ISR may join with its next fetch */
         isr_start_lag_timer(ps);
     }
+    if (!p->rep.in_isr)
+        watchers_wake_consumers(p); /* they go back to the leader (follower_reads.h) */
     followed_epoch_check_leader(ps, p);
     isr_check_witnesses(ps, p);
     p->was_in_sync |= state.in_isr;

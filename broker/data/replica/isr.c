@@ -277,33 +277,3 @@ bool partition_confirm_end(struct partitions *ps, struct partition *p, int64_t o
     watchers_wake_followers(p);
     return false;
 }
-
-/* Returns true if a consumer can read `offset` from the follower, as far as the leader knows. */
-static bool can_serve_consumer(const struct replica *f, int64_t offset)
-{
-    const bool has_offset = f->start >= 0 && f->start <= offset && offset <= f->end;
-
-    return f->in_isr && f->active && has_offset;
-}
-
-int32_t partition_nearest_replica(const struct partitions *ps, const struct partition *p, struct slice rack,
-                                  int64_t offset)
-{
-    const struct image *image = ps->owner->image;
-    const struct image_broker *self = image_broker(image, p->rep.self);
-    const struct replica *best = NULL;
-
-    if (self && slice_eq(self->reg.rack, rack))
-        return p->rep.self;
-    for (int i = 0; i < p->rep.n; i++) {
-        const struct replica *f = &p->rep.followers[i];
-        const struct image_broker *b = image_broker(image, f->id);
-        const bool is_candidate = b && can_serve_consumer(f, offset) && slice_eq(b->reg.rack, rack);
-
-        if (!is_candidate)
-            continue;
-        if (!best || f->end > best->end)
-            best = f;
-    }
-    return best ? best->id : p->rep.self;
-}

@@ -277,6 +277,7 @@ struct partitions *partitions_new(struct serving_loop *owner)
     handovers_init(ps);
     isr_init(ps);
     leaderless_init(ps, seed);
+    follower_reads_init(ps, seed);
     transaction_gate_init(ps, seed);
     ps->fetchers = fetchers_new(ps);
     return ps;
@@ -328,6 +329,7 @@ void partitions_drop(struct partitions *ps)
     turns_drop(&ps->scatter.steps);
     turns_drop(&ps->scatter.held);
     leaderless_drop(ps);
+    follower_reads_drop(ps);
     fetchers_drop(ps->fetchers);
     heap_free(ps->heap, ps);
 }

@@ -252,7 +252,3 @@ bool partition_is_written_by_kafka(const struct partition *p);
  * older than the broker's current registration. */
 enum err partition_on_follower_fetch(struct partitions *ps, struct partition *p, int32_t replica,
                                      int64_t broker_epoch, int64_t log_start, int64_t offset);
-/* Returns the preferred read replica (KIP-392): a live in-sync replica in `rack` that has `offset`, or else
- * this broker. */
-int32_t partition_nearest_replica(const struct partitions *ps, const struct partition *p, struct slice rack,
-                                  int64_t offset);

@@ -152,6 +152,16 @@ struct loop_follower {
     uint64_t replicated_bytes;
 };
 
+struct partition_follower_reads {
+    /* ---- follower_reads.c's own ---- */
+    int64_t redirected_until_ms; /* on a leader: until when the last redirect counts as recent */
+    int64_t read_until_ms;       /* on a follower: until when the last consumer counts as present */
+};
+struct loop_follower_reads {
+    /* ---- follower_reads.c's own ---- */
+    struct map redirects; /* struct redirect_key → struct redirect */
+};
+
 struct partition_move {
     /* ---- move.c's own ---- */
     /* The leader's log end when this broker learned of the balancer's move. Only the records before it are
@@ -227,6 +237,7 @@ struct partition {
     struct partition_resignation resignation;
     struct partition_gate gate;
     struct partition_follower follower;
+    struct partition_follower_reads follower_reads;
     struct partition_move move;
     struct partition_flood flood;
     struct partition_purge_wait purge_wait;
@@ -269,6 +280,7 @@ struct partitions {
     struct loop_leaderless leaderless;
     struct loop_gate gate;
     struct loop_follower follower;
+    struct loop_follower_reads follower_reads;
     struct fetchers *fetchers;
     struct {
         const struct replica_hooks *v[HOOKS_MAX];
@@ -394,6 +406,7 @@ void waits_stop(struct partitions *ps);
 
 /* watchers.c */
 void watchers_init_partition(struct partition *p);
+bool watchers_has_consumers(const struct partition *p);
 void watchers_wake_consumers(struct partition *p);
 void watchers_wake_followers(struct partition *p);
 /* Wakes all fetches that wait for this partition, both of consumers and of followers. Must also be called
@@ -416,6 +429,10 @@ void isr_resign(struct partitions *ps, struct partition *p);
  * failover. */
 void isr_check_witnesses(struct partitions *ps, struct partition *p);
 void isr_release_witnesses(struct partitions *ps, struct partition *p);
+
+/* follower_reads.c */
+void follower_reads_init(struct partitions *ps, uint64_t seed);
+void follower_reads_drop(struct partitions *ps);
 
 /* leaderless.c */
 void leaderless_init(struct partitions *ps, uint64_t seed);

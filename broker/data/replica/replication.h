@@ -65,6 +65,8 @@ struct replica {
     bool active;
     /* If true, the follower may not join the ISR; the caller sets this before replication_propose_isr(). */
     bool is_barred;
+    /* True if the follower's fetches say whether it has consumers (follower_reads.h). */
+    bool reports_consumers;
     int64_t image_epoch; /* the follower's broker epoch in the metadata */
     /* The broker epoch in the follower's last fetch; -1 if it hasn't fetched in this leader epoch. */
     int64_t broker_epoch;

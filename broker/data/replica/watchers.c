@@ -83,6 +83,11 @@ static void mark_changed(struct list *watches)
     }
 }
 
+bool watchers_has_consumers(const struct partition *p)
+{
+    return !list_empty(&p->watchers.watches[WATCH_CONSUMER]);
+}
+
 void watchers_wake_consumers(struct partition *p)
 {
     mark_changed(&p->watchers.watches[WATCH_CONSUMER]);

@@ -28,7 +28,7 @@ struct watch {
 /* Says which changes of a partition wake a waiting fetch. Both kinds see a new high watermark, a new leader
  * epoch, a failed directory, and the unloading of the partition. A follower's watch also sees appends,
  * changes of the ISR, and a DeleteRecords that waits for the follower. A consumer's watch also sees the end
- * of a download from tiered storage. Neither kind sees that retention deletes records. */
+ * of a download from tiered storage, and that a follower has left the ISR or lost its leader. Neither kind sees that retention deletes records. */
 enum watch_kind { WATCH_CONSUMER, WATCH_FOLLOWER, WATCH_KINDS };
 
 void watcher_init(struct watcher *w);

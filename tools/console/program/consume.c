@@ -325,10 +325,13 @@ static bool search_prepare(struct console *c, int64_t *since_ms)
         *since_ms = RD_KAFKA_OFFSET_BEGINNING;
     c->topic_must_exist = true;
     /* Retention may delete the first record at any time; the consumer then continues at the earliest one.
-     * Fetches are short, because one that waits for new records would delay the next window of --last. */
+     * Fetches are short, because one that waits for new records would delay the next window of --last.
+     * A rack that no broker has keeps the consumer with the leaders, because a follower may report the end
+     * of a partition too early. */
     return console_conf_set(c, "auto.offset.reset", "earliest") &&
-           (!stops || (console_conf_set(c, "enable.partition.eof", "true") &&
-                       console_conf_set(c, "fetch.max.wait.ms", "5")));
+           (!stops ||
+            (console_conf_set(c, "enable.partition.eof", "true") &&
+             console_conf_set(c, "client.rack", "none") && console_conf_set(c, "fetch.max.wait.ms", "5")));
 }
 
 /* Sets *out to the offset at which --offset or --from-beginning says to start, or else to the end. */

@@ -62,9 +62,9 @@ static void resume_fetching(struct sql_reader *r)
 /* Creates the reader's consumer. Reading is charged to the payer, unless the topic is one of SQL's own. */
 static bool create_consumer(struct sql_reader *r, struct sql_error *e)
 {
-    rd_kafka_conf_t *conf = slice_starts_with(SLICE(r->name), SQL_INTERNAL_PREFIX)
-                                ? sql_cluster_copy_conf(r->cluster)
-                                : sql_cluster_copy_payers_conf(r->cluster);
+    const bool is_own_topic = slice_starts_with(SLICE(r->name), SQL_INTERNAL_PREFIX);
+    rd_kafka_conf_t *conf =
+        is_own_topic ? sql_cluster_copy_conf(r->cluster) : sql_cluster_copy_payers_conf(r->cluster);
     const char *fetch_bytes = arena_printf(&r->arena, "%d", FETCH_BYTES);
     const uint64_t one = 1;
     char why[512];
@@ -73,6 +73,10 @@ static bool create_consumer(struct sql_reader *r, struct sql_error *e)
      * reader keeps the user's bootstrap servers, because it may outlive all present brokers. */
     if (!r->is_endless && r->cluster->brokers.len > 0)
         sql_conf_set(conf, "bootstrap.servers", (const char *)r->cluster->brokers.p);
+    /* A server acts on its own topics once it has reached their ends, which a follower may report too early.
+     * A rack that no broker has keeps the consumer with the leader. */
+    if (is_own_topic)
+        sql_conf_set(conf, "client.rack", "none");
     sql_conf_set(conf, "check.crcs", "true");
     sql_conf_set(conf, "auto.offset.reset", "error");
     sql_conf_set(conf, "enable.auto.offset.store", "false");

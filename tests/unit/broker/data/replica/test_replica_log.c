@@ -79,33 +79,6 @@ TEST(replica_log, a_follower_copies_a_batch_above_the_limit_of_its_topic)
     three_nodes_drop(&w);
 }
 
-static int64_t followers_high_watermark(struct three_nodes *w, struct uuid topic)
-{
-    const struct FetchResponse *out =
-        three_nodes_request(w, 1, WIRE_BUILD(&w->requests[1], Fetch, .topic_id = topic));
-
-    CHECK_EQ(out->responses.v[0].partitions.v[0].error_code, 0);
-    return out->responses.v[0].partitions.v[0].high_watermark;
-}
-
-/* If consumers read from followers, a follower learns of a new high watermark soon, even if no further records are produced. */
-TEST(replica_log, a_follower_learns_the_high_watermark_soon)
-{
-    static const char *const selector[] = {
-        "replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector"};
-    struct uuid topic;
-    struct three_nodes w;
-
-    three_nodes_init_with(&w, 2, selector, 1);
-    topic = three_nodes_topic(&w, 1, 3, "min.insync.replicas", "3");
-    three_nodes_produce(&w, 0, topic, 0, 1);
-    three_nodes_run(&w, 2000); /* the followers have begun */
-    three_nodes_produce(&w, 0, topic, 0, 1);
-    three_nodes_run(&w, 100); /* replica.fetch.wait.max.ms is 500 */
-    CHECK_EQ(followers_high_watermark(&w, topic), 2);
-    three_nodes_drop(&w);
-}
-
 /* If the follower of an idle partition stops fetching, it stays in the ISR for replica.lag.time.max.ms. Its lag isn't counted from the
  * partition's last record. */
 TEST(replica_log, a_silent_follower_of_a_quiet_partition_stays_in_sync_for_a_while)

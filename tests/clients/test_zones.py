@@ -82,16 +82,29 @@ def wait_until_read(reader, marks):
         reader.wait_for_output(mark)
 
 
-@each(FOLLOW_REDIRECTS)
-def test_a_consumer_reads_in_its_zone_while_it_can(zones, client):
-    """Less than 2 % of the bytes cross zones. The consumer goes on when its follower is cut off from the other nodes, returns to that
-    follower later, and goes on when the follower is killed. A client that stayed with the follower would stand still for five minutes."""
+def start_reading_in_zone(zones, client):
+    """Starts the consumer, and checks that less than 2 % of its bytes cross zones, both for old records and for new ones."""
     marks = zones.write(500)
     reader = ClientProgram(zones.dir / "reader", FOLLOW_REDIRECTS[client](zones.cluster.bootstrap)).start()
     wait_until_read(reader, marks)
     wait_until_read(reader, zones.write(100))
     assert zones.sent_by(zones.leader) + zones.sent_by(zones.far) < 0.02 * zones.sent_by(zones.near)
+    return reader
 
+
+@each(FOLLOW_REDIRECTS)
+def test_a_consumer_reads_in_its_zone_until_the_follower_is_killed(zones, client):
+    """The consumer then goes on with the leader. A client that stayed with the follower would stand still for five minutes."""
+    reader = start_reading_in_zone(zones, client)
+    zones.near.kill()
+    wait_until_read(reader, zones.write())
+
+
+@pytest.mark.soak  # the leader keeps a consumer for a minute if that consumer's metadata still lacks the follower
+@each(FOLLOW_REDIRECTS)
+def test_a_consumer_leaves_a_follower_that_is_cut_off_and_returns(zones, client):
+    """The consumer still reaches the follower, but the follower gets no records."""
+    reader = start_reading_in_zone(zones, client)
     zones.network.partition([zones.near], [zones.leader, zones.far])
     wait_until_read(reader, zones.write())
     before = zones.sent_by(zones.near)
@@ -101,9 +114,6 @@ def test_a_consumer_reads_in_its_zone_while_it_can(zones, client):
         wait_until_read(reader, zones.write())
         return zones.sent_by(zones.near) > before
     until("the consumer is back in its zone", reads_from_follower)
-
-    zones.near.kill()
-    wait_until_read(reader, zones.write())
 
 
 @each(STAY_WITH_LEADER)

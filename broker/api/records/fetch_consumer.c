@@ -37,8 +37,8 @@ int64_t fetch_consumer_max_bytes(const struct request *r, int64_t asked)
 /* The libraries that are redirected without having asked for it, because they follow a redirect, and go back
  * to the leader when the follower fails. Other clients would be worse off than with the leader. For example,
  * kafka-go's Client.Fetch takes a redirect for an empty partition, and librdkafka 2.0 stays with a dead
- * follower for five minutes. Each version is that of the library's last fix of such a fault.
- * tests/clients/test_zones.py tries the libraries. */
+ * follower for five minutes. The oldest versions come from the libraries' lists of changes, and
+ * tests/clients/test_zones.py tries the newest. */
 static const struct library {
     const char *name; /* the beginning of the name that the client gives in ApiVersions */
     int64_t oldest[3];
@@ -50,7 +50,8 @@ static const struct library {
     {"sarama", {1, 61, 1}},
 };
 
-/* `version` is a text such as 3.9.1 or v1.22.4. Confluent's clients append -rdkafka-2.1.1 and the like. A part that isn't a number counts as 0. */
+/* `version` is a text such as 3.9.1 or v1.22.4. Confluent's clients append -rdkafka-2.1.1 and the like. A
+ * part that isn't a number counts as 0. */
 static bool is_new_enough(const struct library *library, const char *version)
 {
     const char *digits = version + (version[0] == 'v');

@@ -71,7 +71,9 @@ class Zones:
 
 
 @pytest.fixture
-def zones(tmp_path):
+def zones(tmp_path, client):
+    if client:  # builds the program, because the cluster's own network reaches no package registry
+        {**FOLLOW_REDIRECTS, **STAY_WITH_LEADER}[client]("")
     zones = Zones(tmp_path)
     yield zones
     zones.cluster.stop()
@@ -125,6 +127,7 @@ def test_the_leader_serves_other_libraries(zones, client):
     assert zones.sent_by(zones.near) == 0
 
 
+@pytest.mark.parametrize("client", [None])
 def test_weirs_own_readers_get_all_records(zones):
     """`weir consume --to-end` asks the leaders, so that it prints all acknowledged records. A SQL query reads in its zone."""
     as_newer = ["--command-property", "client.software.version=2.8.0"]  # Debian 12's librdkafka is never redirected

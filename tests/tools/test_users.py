@@ -274,9 +274,18 @@ def test_track_removes_only_what_a_file_has_declared_and_never_a_deny(secure):
 def test_track_removes_nothing_if_the_file_has_a_mistake(secure):
     track(secure, "ann\n")
     secure.weir("users create ann --password secret")
-    for text in "bob\n  --no-such-flag\n", "\n  --topic t\n":
+    for text in "bob\n  --no-such-flag\n", "\n  --topic t\n", "bob\n--topic t\n":
         assert "line 2 of" in track(secure, text, "--prune", code=2).stderr
     assert logs_in(secure, "ann", "secret")
+
+
+def test_track_prunes_with_an_empty_file_only_on_request(secure):
+    track(secure, "ann\n")
+    secure.weir("users create ann --password secret")
+    for text in "", " \n":
+        assert "add --allow-empty" in track(secure, text, "--prune", code=2).stderr
+    assert "No longer declared: the user ann." in track(secure, "").stdout
+    assert "Removing the user ann." in track(secure, "", "--prune", "--allow-empty").stdout
 
 
 def test_track_only_warns_of_too_many_users_unless_it_is_to_prune(secure):

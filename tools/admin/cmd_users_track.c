@@ -19,6 +19,7 @@
 /* clang-format off */
 const struct flag flags_users_track[] = {
     {"prune", 0, FLAG_BOOL, NULL, NULL, NULL, "remove the users and ACLs that an earlier FILE has declared and this one doesn't, but never a DENY"},
+    {"allow-empty", 0, FLAG_BOOL, NULL, NULL, NULL, "let --prune accept a FILE without users, and so remove all users and ACLs that were declared"},
     FLAG_DRY_RUN,
     FLAGS_CLIENT,
     {0},
@@ -111,7 +112,14 @@ static bool read_file(struct tracking *k, const char *path)
 
         if (trimmed.len == 0)
             continue;
-        if (trimmed.p == line.p) {
+        const bool is_indented = trimmed.p != line.p;
+
+        if (!is_indented && slice_starts_with(trimmed, "--")) {
+            tool_usage(k->t, "nothing was changed, because line %d of %s has flags, but isn't indented",
+                       number, path);
+            return false;
+        }
+        if (!is_indented) {
             user = trimmed;
             keep(k, fingerprint_of_user(k, user));
         } else if (!user.p || !read_acl_line(k, user, trimmed)) {
@@ -120,6 +128,18 @@ static bool read_file(struct tracking *k, const char *path)
         }
     }
     return true;
+}
+
+/* An empty file is also what a pipe delivers if the program before it has failed. */
+static bool check_file_has_users(struct tracking *k, const char *path)
+{
+    if (k->kept.len > 0 || !k->prunes || flag_given(&k->t->flags, "allow-empty"))
+        return true;
+    tool_usage(k->t,
+               "nothing was changed, because %s declares no user. To remove all users and ACLs that were "
+               "declared, add --allow-empty",
+               path);
+    return false;
 }
 
 /* ---- what the file no longer declares ---- */
@@ -210,7 +230,7 @@ static void track(struct tracking *k, const char *path)
 {
     struct tool *t = k->t;
 
-    if (!read_file(k, path) || !session_begin(t))
+    if (!read_file(k, path) || !check_file_has_users(k, path) || !session_begin(t))
         return;
     if (!setting_read(t, SETTING_BROKER, SLICE(""), SETTING_DECLARED_ACCESS, &k->stored))
         return;

@@ -24,7 +24,7 @@ spec:
         # The old ACLs go after the new ones have come, so that a user whose ACL is replaced is never without one.
         - name: prune-users
           command: [weir]
-          args: [users, track, /etc/weir/users.txt, --prune]
+          args: [users, track, /etc/weir/users.txt, --prune{{ if not (include "weir.usersFile" .) }}, --allow-empty{{ end }}]
           {{- $container | nindent 10 }}
         {{- end }}
         {{- end }}

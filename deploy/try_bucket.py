@@ -108,7 +108,13 @@ class Lab:
 def try_bucket(weir, bucket_flags, grace_ms):
     records = {topic: "".join(secrets.token_hex(RECORD_BYTES // 2) + "\n" for _ in range(RECORDS)) for topic in TOPICS}
     with step("Write, read, list and remove an object"), tempfile.TemporaryDirectory() as data:
-        run(weir, "server", "--check", "--data", data, "--port", "0", *bucket_flags)
+        try:
+            run(weir, "server", "--check", "--data", data, "--port", "0", *bucket_flags)
+        except Failure as failure:
+            # The error of a request names the check's object. An error in the settings comes before any request, and leaves nothing.
+            if "/check-" not in str(failure):
+                sys.exit(f"\nFAILED: {failure}")
+            raise
     with Lab(weir, bucket_flags, grace_ms) as old, Lab(weir, bucket_flags, grace_ms) as new:
         with step("Move records to tiered storage, and read them back"):
             old.run("features", "upgrade", "--feature", "weir.version=2", "--yes")

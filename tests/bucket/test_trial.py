@@ -25,4 +25,10 @@ def test_a_bucket_that_refuses_a_request_fails(method):
     bucket = WatchedBucket()
     bucket.before = lambda request: (403, "AccessDenied") if request.method == method else None
     said = try_bucket(bucket, code=1).stderr
-    assert "FAILED" in said and "AccessDenied" in said and "=secret" not in said
+    assert "FAILED" in said and "AccessDenied" in said and "=secret" not in said and "Objects may be left" in said
+
+
+@pytest.mark.parametrize("words, error", [(["no-url"], "bucket.url must be"), (["s3://b", "--set=bucket.endpont=x"], "there is no setting")])
+def test_a_mistake_in_the_settings_is_not_said_to_leave_objects(words, error):
+    said = run(sys.executable, ROOT / "deploy/try_bucket.py", "--weir", WEIR, *words, code=1).stderr
+    assert error in said and "Objects" not in said

@@ -139,6 +139,9 @@ def test_a_reader_with_three_machines_is_stuck_nowhere_and_loses_no_record(machi
             operator.follow(lines)
             if documents.prompted(lines):
                 operator.wait_healthy()
+    # The login files are now those of a new authority. A further record would disturb check_orders().
+    operator.follow(line for line in MANUAL["Connect an application"] if " sed " in line or " kcat " in line)
+    assert "orders" in operator.shell("weir topics --list --command-config billing.properties")
     operator.check_orders()
 
 

@@ -45,6 +45,10 @@ static const struct action {
      "The nodes use the old authority again. When every client has both certificates, run `weir authority "
      "switch`."}};
 
+static const char NOTHING_TO_FINISH[] =
+    "No replacement is under way, and this command has replaced no key: the nodes accept only the authority "
+    "that the file had already. To replace that authority, begin with `weir authority add`.";
+
 struct node_state {
     int32_t id;
     bool is_down, has_responded;
@@ -96,6 +100,8 @@ static bool plan_step(struct replacement *r)
 {
     const enum authority_step from = r->had.step, to = r->action->goal;
     const bool is_add = strcmp(r->action->name, "add") == 0;
+    /* Every authority that `add` creates has a PLAIN password for admin. */
+    const bool is_first_authority = from == AUTHORITY_ALONE && !r->before.v[0].admin_is_plain;
     struct tool *t = r->t;
 
     r->after = r->before;
@@ -107,6 +113,11 @@ static bool plan_step(struct replacement *r)
         tool_fail(t, "%s has reached step 2. `weir authority finish` comes next", r->path);
     else if (from == AUTHORITY_ADDED && to == AUTHORITY_ALONE)
         tool_fail(t, "%s still uses the old authority. `weir authority switch` comes first", r->path);
+    else if (is_first_authority)
+        tool_fail(t,
+                  "%s still has the cluster's first authority, and nothing was replaced. `weir authority "
+                  "add` comes first",
+                  r->path);
     else if (to == AUTHORITY_ALONE)
         r->after.n = 1;
     else if (from != to)
@@ -137,18 +148,13 @@ static bool log_in_as_node(struct replacement *r)
     return tool_read_client_options(r->t, "bootstrap-server") && roll_connect(r->t);
 }
 
-static void read_node(struct replacement *r, const struct view *v, int32_t id)
+static void ask_node(struct tool *t, struct node_state *node)
 {
-    struct tool *t = r->t;
-    struct node_state *node = vector_add(&t->arena, &r->nodes);
     struct NodeStatusRequest *in = session_request(t, API_NodeStatus);
 
-    *node = (struct node_state){.id = id, .is_down = roll_is_node_down(v, id)};
-    if (node->is_down)
-        return;
-    in->node_id = id;
+    in->node_id = node->id;
     in->brief = true;
-    const struct client_call *call = session_try(t, client_node(id), API_NodeStatus, in);
+    const struct client_call *call = session_try(t, client_node(node->id), API_NodeStatus, in);
     const struct NodeStatusResponse *out = call->err ? NULL : call->out;
 
     node->has_responded = out && !out->error_code;
@@ -156,6 +162,15 @@ static void read_node(struct replacement *r, const struct view *v, int32_t id)
         node->authorities = (struct authority_state){.used = arena_copy(&t->arena, out->used_authority),
                                                      .other = arena_copy(&t->arena, out->other_authority),
                                                      .step = out->authority_step};
+}
+
+static void read_node(struct replacement *r, const struct view *v, int32_t id)
+{
+    struct node_state *node = vector_add(&r->t->arena, &r->nodes);
+
+    *node = (struct node_state){.id = id, .is_down = roll_is_node_down(v, id)};
+    if (!node->is_down)
+        ask_node(r->t, node);
 }
 
 static const char *try_read_nodes(struct replacement *r)
@@ -275,23 +290,64 @@ static bool is_chosen(const struct roll_options *o, int32_t id)
     return o->nodes.n == 0 || ids_has(o->nodes, id);
 }
 
-/* Restarts the chosen nodes that lack the step: either those that are down, or those that run. */
-static bool roll_nodes(struct replacement *r, const struct roll_options *o, bool down)
+/* Returns the chosen nodes that lack the step: either those that are down, or those that run. */
+static struct ids nodes_to_restart(struct replacement *r, const struct roll_options *o, bool down)
 {
     int32_t *ids = arena_array(&r->t->arena, int32_t, r->nodes.n + 1);
-    struct roll_options part = *o;
     int n = 0;
 
     each (node, r->nodes)
         if (node->is_down == down && is_chosen(o, node->id) && !has_step(r, node))
             ids[n++] = node->id;
-    part.nodes = (struct ids){ids, n};
-    if (n > 0)
+    return (struct ids){ids, n};
+}
+
+static void fail_for_missing_file(struct replacement *r, int32_t id)
+{
+    tool_fail(r->t,
+              "node %d doesn't run with %s. --exec must copy that file to the node's authority.pem, "
+              "and then restart the node. Run this command again",
+              id, r->path);
+}
+
+/* A restart alone doesn't show that --exec has copied the file. If the node doesn't respond now,
+ * report_result() judges it. */
+static bool verify_node(void *arg, int32_t id)
+{
+    struct replacement *r = arg;
+    struct node_state node = {.id = id};
+
+    ask_node(r->t, &node);
+    if (node.has_responded && !has_step(r, &node))
+        fail_for_missing_file(r, id);
+    return !r->t->ended;
+}
+
+static bool roll_nodes(struct replacement *r, const struct roll_options *o, struct ids nodes,
+                       struct ids later)
+{
+    struct roll_options part = *o;
+
+    part.nodes = nodes;
+    part.later = later;
+    part.verify = verify_node;
+    part.arg = r;
+    if (nodes.n > 0)
         roll_run(r->t, &part);
     return !r->t->ended;
 }
 
-static void report_result(struct replacement *r, const struct roll_options *o)
+/* Returns true if the file and all nodes that run have one authority. Nothing shows whether `finish` has
+ * ended a replacement a moment ago, or years ago. */
+static bool is_finished_already(const struct replacement *r)
+{
+    each (node, r->nodes)
+        if (node->has_responded && !has_step(r, node))
+            return false;
+    return r->had.step == AUTHORITY_ALONE && r->goal.step == AUTHORITY_ALONE;
+}
+
+static void report_result(struct replacement *r, const struct roll_options *o, const char *next)
 {
     struct tool *t = r->t;
     int32_t *lacking = arena_array(&t->arena, int32_t, r->nodes.n + 1);
@@ -301,10 +357,7 @@ static void report_result(struct replacement *r, const struct roll_options *o)
         if (has_step(r, node))
             continue;
         if (is_chosen(o, node->id)) {
-            tool_fail(t,
-                      "node %d doesn't run with %s. --exec must copy that file to the node's authority.pem, "
-                      "and then restart the node. Run this command again",
-                      node->id, r->path);
+            fail_for_missing_file(r, node->id);
             return;
         }
         lacking[n++] = node->id;
@@ -313,7 +366,7 @@ static void report_result(struct replacement *r, const struct roll_options *o)
     row_ids(&t->rows, "lacking", lacking, n);
     row_end(&t->rows);
     if (n == 0)
-        rows_printf(&t->rows, "%s\n", r->action->next);
+        rows_printf(&t->rows, "%s\n", next);
     else
         rows_printf(&t->rows,
                     "These nodes are down, or still lack this step: %s. Run this command for them later.\n",
@@ -322,14 +375,16 @@ static void report_result(struct replacement *r, const struct roll_options *o)
 
 static void take_step(struct replacement *r, const struct roll_options *o)
 {
+    const struct ids down = nodes_to_restart(r, o, true), running = nodes_to_restart(r, o, false);
+    const char *next = is_finished_already(r) ? NOTHING_TO_FINISH : r->action->next;
+
     if (!o->dry_run && !(delete_old_admin_password(r) && write_authority_file(r)))
         return;
     /* Nodes that are down come first, because the others may not restart without them. */
-    if (!roll_nodes(r, o, true) || !roll_nodes(r, o, false))
+    if (!roll_nodes(r, o, down, running) || !roll_nodes(r, o, running, (struct ids){0}))
         return;
-    /* A restart alone doesn't show that --exec has copied the file. */
     if (!o->dry_run && read_nodes(r))
-        report_result(r, o);
+        report_result(r, o, next);
 }
 
 void cmd_authority(struct tool *t)

@@ -336,14 +336,55 @@ static void check_nodes_are_up(struct run *r)
 
 /* ---- the roll ---- */
 
-static void fail_with_resume_hint(struct run *r, const char *what, const char *why)
+/* Returns true if the last view allows the node's restart. */
+static bool can_be_spared(const struct run *r, int32_t id)
 {
-    const char *left = "";
+    struct roll trial = {
+        .left = {id}, .n_left = 1, .restarting = -1, .allows_unavailable = r->o->allow_unavailable};
+    struct roll_step step;
+
+    if (r->why || !has_node(&r->view, id))
+        return false;
+    roll_next(&trial, &r->view, &step);
+    return step.action == ROLL_RESTART;
+}
+
+struct resume_hint {
+    const char *advice;
+    const char *nodes; /* the value of --nodes */
+};
+
+/* If a node doesn't come back while other nodes are to follow in a later roll, the hint offers those nodes
+ * that can restart without it. */
+static struct resume_hint choose_resume_hint(struct run *r)
+{
+    struct arena *a = &r->t->arena;
+    const int32_t stuck = r->roll.restarting;
+    VECTOR(int32_t) all = {0}, spared = {0};
 
     for (int i = 0; i < r->roll.n_left; i++)
-        left = arena_printf(&r->t->arena, "%s%s%d", left, i ? "," : "", r->roll.left[i]);
-    tool_fail(r->t, "the %s has stopped: %s%s. To resume it, run:\n  %s --nodes %s",
-              r->o->program ? "replacement" : "roll", what, why, r->o->again, left);
+        *vector_add(a, &all) = r->roll.left[i];
+    each_value (id, r->o->later)
+        *vector_add(a, &all) = id;
+    if (stuck < 0 || r->o->later.n == 0)
+        return (struct resume_hint){"To resume it", ids_text(a, all.v, all.n)};
+    each_value (id, all)
+        if (id != stuck && can_be_spared(r, id))
+            *vector_add(a, &spared) = id;
+    if (spared.n == 0)
+        return (struct resume_hint){
+            arena_printf(a, "No other node can restart now. When node %d can start again", stuck),
+            ids_text(a, all.v, all.n)};
+    return (struct resume_hint){arena_printf(a, "To go on without node %d", stuck),
+                                ids_text(a, spared.v, spared.n)};
+}
+
+static void fail_with_resume_hint(struct run *r, const char *what, const char *why)
+{
+    const struct resume_hint hint = choose_resume_hint(r);
+
+    tool_fail(r->t, "the %s has stopped: %s%s. %s, run:\n  %s --nodes %s",
+              r->o->program ? "replacement" : "roll", what, why, hint.advice, r->o->again, hint.nodes);
     if (r->o->program && r->roll.restarting >= 0)
         tool_warn(r->t,
                   "The node's log may say more. To undo this step instead, stop %s on node %d if it runs, "
@@ -403,8 +444,11 @@ static void restart_all_nodes(struct run *r)
 
         if (has_view)
             roll_next(&r->roll, &r->view, &step);
-        if (restarting >= 0 && r->roll.restarting != restarting)
+        if (restarting >= 0 && r->roll.restarting != restarting) {
             print_node_is_back(t, restarting, r->o->program, io_wall_ms(t->io) - restart_began);
+            if (r->o->verify && !r->o->verify(r->o->arg, restarting))
+                return;
+        }
         if (has_view && step.action == ROLL_FINISHED) {
             if (!r->o->program)
                 rows_printf(&t->rows, "The rolling restart is complete.\n");

@@ -9,8 +9,10 @@
 
 struct roll_options {
     struct ids nodes; /* the nodes to restart; all nodes if the list is empty */
-    bool dry_run;     /* only print the order, and the topics that would be unavailable */
-    bool checks;      /* restart nothing, and only fail if one of the nodes is down */
+    /* The nodes that the caller restarts after `nodes`. The command that resumes the roll names them too. */
+    struct ids later;
+    bool dry_run; /* only print the order, and the topics that would be unavailable */
+    bool checks;  /* restart nothing, and only fail if one of the nodes is down */
     bool allow_unavailable;
     /* Whether the nodes must run weir or Kafka afterwards; if unknown, either will do. */
     enum node_program program;
@@ -22,6 +24,9 @@ struct roll_options {
     /* Restarts a node, and waits until that is done. Returns NULL, or a message that says why the restart has
      * failed. */
     const char *(*restart)(void *arg, int32_t id);
+    /* If not NULL, checks each node that is back. Returns false after printing an error, which stops the
+     * roll. */
+    bool (*verify)(void *arg, int32_t id);
     void *arg;
 };
 

@@ -6,13 +6,13 @@ import shutil
 
 import pytest
 
-from harness import clients
+from harness import ROOT, clients, documents
 from harness.certificates import Authority
 from harness.cleanup import at_end
 from harness.load import Load, Reader, check_stored, read_all
 from harness.node import WEIR, Brokers, Node, weir
 from harness.ports import free_port
-from harness.process import Process
+from harness.process import Process, run
 from harness.wait import until
 
 MODULES = {"PLAIN": "plain.PlainLoginModule", "SCRAM-SHA-512": "scram.ScramLoginModule"}
@@ -167,10 +167,32 @@ def replace_authority(site, kills):
         assert not site.is_refused(node, "admin", site.admin_password)
         for login in ("admin", old_admin, "SCRAM-SHA-512"), ("admin", old_admin), ("weir-node", old_node):
             assert site.is_refused(node, *login), login
+    repeated = site.step("finish")
+    assert "No replacement is under way" in repeated and "Restarting" not in repeated and "is done" not in repeated
+
+    manual = documents.prompted(documents.sections((ROOT / "docs/manual.md").read_text())["Connect an application"])
+    [recipe] = [command for _, command in manual if "> billing.properties" in command]
+    run("sh", "-c", recipe, cwd=site.files)
+    site.weir("topics --describe --topic orders", "--command-config", site.files / "billing.properties")
 
 
 def test_clients_see_no_failure_and_the_old_passwords_end_although_each_step_is_killed(tmp_path):
     replace_authority(Site(tmp_path), [["after the copy"], ["while the node is down"], ["after the start"]])
+
+
+def test_a_step_that_cannot_succeed_stops_at_once_and_says_what_can(tmp_path):
+    site = Site(tmp_path, 4)
+    assert "`weir authority add` comes first" in site.step("finish", code=1)
+    clients.wait_in_sync(site, "orders")
+    said = site.step("add", copies=False, code=1)
+    assert said.count("Restarting node") == 1 and "--exec must copy that file" in said
+
+    site.exec = "false {id}"
+    for down, hint, nodes in (4, "To go on without node 4", "1,2,3"), (3, "No other node can restart now", "3,1,2"):
+        site.nodes[down].stop()
+        until("the node counts as down", lambda: "which is down" in site.step("add", "--nodes", down, "--dry-run"))
+        said = site.step("add", "--nodes", f"1,2,3,{down}", code=1)
+        assert hint in said and said.endswith(f"--nodes {nodes}"), said
 
 
 @pytest.mark.soak
@@ -214,7 +236,7 @@ def test_a_machine_that_is_down_for_all_steps_is_refused_until_it_gets_the_file(
         assert "still lack this step: 4" in site.step(action, "--nodes", "1,2,3")
     away.start(wait=False).wait_for_output("certificate")
     assert not away.is_ready()
-    assert "Step 3 of 3 is done" in site.step("finish")
+    assert "Node 4 is back" in site.step("finish")
     away.wait_ready()
 
 

@@ -7,9 +7,18 @@
 #include "base/containers/map.h"
 
 /* What the bytes were sent for, and where the broker's peer was. The API NodeLoad uses these numbers. */
-enum cost_flow { FLOW_PRODUCERS, FLOW_REPLICATION, FLOW_CONSUMERS, FLOW_OTHER, COST_FLOWS };
+enum cost_flow {
+    FLOW_PRODUCERS,
+    FLOW_REPLICATION,
+    FLOW_CONSUMERS,
+    FLOW_OTHER,
+    COST_FLOWS,
+    /* The part of FLOW_CONSUMERS whose consumers client.rack.ranges would send to their own zone. Only topics
+     * have it. */
+    FLOW_MOVABLE = COST_FLOWS
+};
 enum cost_zone { ZONE_UNKNOWN, ZONE_SAME, ZONE_OTHER, COST_ZONES };
-enum { COST_RATES = COST_FLOWS * COST_ZONES };
+enum { COST_TOTALS = COST_FLOWS * COST_ZONES, COST_RATES = COST_TOTALS + COST_ZONES };
 extern const char *const cost_flow_names[COST_FLOWS];
 
 /* `weir cost` names this rack when it fetches a sample of a topic. Such a fetch doesn't count as a read of

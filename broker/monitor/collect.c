@@ -365,7 +365,7 @@ static void merge_request_counts(struct collection *c, const struct share *s)
     n->connections_made += s->counts.connections;
     n->received_bytes += s->counts.received_bytes;
     n->sent_bytes += s->counts.sent_bytes;
-    for (int i = 0; i < COST_RATES; i++)
+    for (int i = 0; i < COST_TOTALS; i++)
         n->zone_bytes[i] += s->counts.zone_bytes[i];
 }
 

@@ -122,7 +122,7 @@ static int series_count(const struct exposition *e, enum metric_scope scope)
                           [DECISION] = sizeof(losses) / sizeof(losses[0]),
                           [GIVEN_UP] = n->given_up.n,
                           [LISTENER] = n->certificates.rows.n,
-                          [ZONE] = n->n_serving_loops > 0 ? COST_RATES : 0,
+                          [ZONE] = n->n_serving_loops > 0 ? COST_TOTALS : 0,
                           [ERROR] = n->n_errors,
                           [LOOP] = n->n_loops,
                           [DIR] = n->n_dirs,

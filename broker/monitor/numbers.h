@@ -225,7 +225,7 @@ struct numbers {
     uint64_t connections_made;
     uint64_t received_bytes;
     uint64_t sent_bytes;
-    uint64_t zone_bytes[COST_RATES];
+    uint64_t zone_bytes[COST_TOTALS];
     VECTOR(struct listener_numbers) listeners;
     int queued_requests; /* requests that wait for memory */
     int produces_in_progress, fetches_in_progress;

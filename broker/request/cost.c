@@ -101,7 +101,8 @@ static enum cost_zone zone_of_fetcher(const struct conn *c, int32_t follower, st
     return c->zone;
 }
 
-void cost_begin_fetch(struct request *r, int32_t follower, struct slice rack)
+void cost_begin_fetch(struct request *r, int32_t follower, struct slice rack,
+                      bool (*is_movable)(const struct request *r))
 {
     struct net_request *q = container_of(r, struct net_request, r);
     struct conn *c = r->conn;
@@ -112,9 +113,14 @@ void cost_begin_fetch(struct request *r, int32_t follower, struct slice rack)
         q->flow = FLOW_CONSUMERS;
     if (!c)
         return;
-    if (!c->has_fetched)
+    if (!c->has_fetched) {
+        const bool can_have_rack = rack.len == 0 || is_rack_of_a_broker(r->net->image, rack);
+
         c->zone = zone_of_fetcher(c, follower, rack);
-    c->has_fetched = true;
+        c->is_movable = can_have_rack && is_movable(r);
+        c->has_fetched = true;
+    }
+    q->is_movable = c->is_movable && q->flow == FLOW_CONSUMERS;
     q->zone = c->zone;
 }
 
@@ -160,6 +166,8 @@ void cost_add_records(const struct request *r, struct topic_row *topic, size_t b
         return;
     advance(q->net, now_ms);
     cost_counter_add(&topic->cost, &q->net->cost.calendar, cost_index(q->flow, q->zone), bytes);
+    if (q->is_movable)
+        cost_counter_add(&topic->cost, &q->net->cost.calendar, cost_index(FLOW_MOVABLE, q->zone), bytes);
     if (q->zone == ZONE_OTHER)
         topic->counts.cross_zone_bytes += bytes;
     if (topic->first_ms == 0)

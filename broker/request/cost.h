@@ -6,14 +6,17 @@
  * client.rack of a consumer. Only the broker that serves a request counts it, so no byte counts twice.
  *
  * Loop:   the loop of `net`, or of the request.
- * Memory: 200 bytes for each topic, and for each of at most LOAD_COUNTERS_MAX users. */
+ * Memory: 250 bytes for each topic, and for each of at most LOAD_COUNTERS_MAX users. */
 #pragma once
 #include "broker/request/request.h"
 
 struct net;
 
-/* Says who has sent a Fetch. `follower` is a broker's id, or -1 for a consumer, which may name its `rack`. */
-void cost_begin_fetch(struct request *r, int32_t follower, struct slice rack);
+/* Says who has sent a Fetch. `follower` is a broker's id, or -1 for a consumer, which may name its `rack`.
+ * is_movable() tells whether setting client.rack.ranges would redirect the consumer. A connection remembers
+ * the results for some seconds. */
+void cost_begin_fetch(struct request *r, int32_t follower, struct slice rack,
+                      bool (*is_movable)(const struct request *r));
 /* Counts the records that the request has written to the topic, or has read from it. Call it for a read that
  * has found no records too, because the topic then has a reader. */
 void cost_add_records(const struct request *r, struct topic_row *topic, size_t bytes);

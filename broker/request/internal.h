@@ -239,6 +239,7 @@ struct net_request {
     struct load_counter *load;
     enum cost_flow flow; /* `flow` and `zone` say where the request counts for `weir cost` */
     enum cost_zone zone;
+    bool is_movable; /* the request's records also count in FLOW_MOVABLE */
     /* The size of the request as it arrived. The size is kept here because the request's bytes may be freed
      * early. */
     size_t request_bytes;
@@ -314,7 +315,7 @@ struct conn {
     uint64_t load_generation;
     /* The peer's zone, which is looked up whenever `load` is. The first Fetch after that may know better. */
     enum cost_zone zone;
-    bool has_fetched;
+    bool has_fetched, is_movable;
     /* The connection's last OffsetCommit from a client that isn't a member of the group: the last that was
      * allowed, for the audit log, and the last that took effect, for the events. */
     struct last_commit allowed_commit, effective_commit;

@@ -83,6 +83,7 @@ void load_begin_request(struct net_request *q)
         cost_find_zone(c);
     }
     q->zone = c->zone;
+    q->is_movable = false;
     q->flow = r->handler->key == API_Produce ? FLOW_PRODUCERS : FLOW_OTHER;
     if (r->handler->key == API_ShareFetch)
         q->flow = FLOW_CONSUMERS;

@@ -69,8 +69,8 @@ struct net_counts {
     uint64_t fetch_sessions_evicted;
     uint64_t received_bytes;
     uint64_t sent_bytes;
-    uint64_t zone_bytes[COST_RATES]; /* of requests and responses, by cost_index() */
-    uint64_t connections;            /* connections made since the node's start */
+    uint64_t zone_bytes[COST_TOTALS]; /* of requests and responses, by cost_index() */
+    uint64_t connections;             /* connections made since the node's start */
 };
 
 void net_counts_init(struct net_counts *c, struct heap *heap, uint64_t seed);

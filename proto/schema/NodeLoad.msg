@@ -34,12 +34,11 @@ response
     # The rates are averages over ObservedMs (broker/request/cost_meter.h). Reads of topics have been noted for UptimeMs.
     ObservedMs     int64   0+  tag=0 default=-1
     UptimeMs       int64   0+  tag=1
-    # Whether client.rack.ranges is set, and whether a consumer that names its rack reads in that rack.
+    # Whether client.rack.ranges is set.
     HasRackRanges  bool    0+  tag=2
-    Redirects      bool    0+  tag=3
     # Whether the broker has a bucket, and weir.version allows tiered storage.
-    CanTier        bool    0+  tag=4
-    Costs          []Cost  0+  tag=5
+    CanTier        bool    0+  tag=3
+    Costs          []Cost  0+  tag=4
         # The row is about a topic, or else about a user. The other fields are those of struct cost_row (cluster/cost.h).
         IsTopic    bool       0+
         Name       bytes      0+

@@ -794,7 +794,7 @@ def test_each_view_fits_a_desktop_and_a_phone(broker, page, tmp_path):
 
     page.evaluate("document.body.style.fontFamily = 'Inter, system-ui'")  # docs/status.png has the font of Debian's fonts-inter
     for name, view, text in (("overview", {"overview": ""}, "Broker 1"), ("load", {"load": ""}, "rdkafka"),
-                             ("events", {"events": ""}, "created topic"), ("users", {"users": ""}, "ANONYMOUS"),
+                             ("cost", {"cost": ""}, "Notes"), ("events", {"events": ""}, "created topic"), ("users", {"users": ""}, "ANONYMOUS"),
                              ("topics", {"topics": ""}, "orders"), ("partitions", {"topic": "orders", "tab": "Partitions"}, "End offset"),
                              ("settings", {"topic": "orders", "tab": "Settings"}, "retention.ms"),
                              ("readers", {"topic": "orders", "tab": "Groups"}, "billing"), ("groups", {"groups": ""}, "billing"),

@@ -85,7 +85,7 @@ static void note_zones(struct tool *t, const struct cost_facts *f)
 {
     double all = 0, unknown = 0;
 
-    for (int i = 0; i < COST_RATES; i++) {
+    for (int i = 0; i < COST_TOTALS; i++) {
         all += f->total.rates[i];
         unknown += i % COST_ZONES == ZONE_UNKNOWN ? f->total.rates[i] : 0;
     }

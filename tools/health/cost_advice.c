@@ -225,19 +225,15 @@ static struct cost_advice advise_zones(const struct cost_facts *f)
     struct cost_advice advice = {
         .kind = "zones",
         .text = "Let consumers read in their own zone. Replace each SUBNET with the addresses of that zone's "
-                "clients, such as 10.0.16.0/20. The estimate assumes that their libraries follow a redirect, "
-                "as current Java clients and librdkafka do.",
+                "clients, such as 10.0.16.0/20. The estimate leaves out the consumers whose libraries aren't "
+                "redirected.",
         .command =
             arena_printf(f->arena, "configs --alter --entity-type brokers --entity-default --add-config %s",
                          shell_quote(f->arena, setting))};
 
-    each (topic, f->topics) {
-        struct cost_row row = topic->row;
-
-        if (f->redirects) /* the consumers that name their rack already read there, if they can */
-            row.rates[cost_index(FLOW_CONSUMERS, ZONE_OTHER)] = 0;
-        advice.saves.traffic += cost_crossing(f, &row, FLOW_CONSUMERS) * share_saved_by_near_reads(f, topic);
-    }
+    each (topic, f->topics)
+        advice.saves.traffic +=
+            cost_crossing(f, &topic->row, FLOW_MOVABLE) * share_saved_by_near_reads(f, topic);
     return advice;
 }
 

@@ -52,7 +52,7 @@ struct cost_facts {
     struct view view;
     VECTOR(struct cost_broker) brokers; /* those that have reported their traffic */
     /* True if that holds on all these brokers; see NodeLoad's response. */
-    bool has_rack_ranges, redirects, can_tier;
+    bool has_rack_ranges, can_tier;
     int n_zones;
     struct cost_row total;
     struct bill bill;

@@ -28,7 +28,6 @@ static void add_broker(struct cost_facts *f, int32_t id, const struct NodeLoadRe
 {
     *vector_add(f->arena, &f->brokers) = (struct cost_broker){id, out->observed_ms, out->uptime_ms};
     f->has_rack_ranges &= out->has_rack_ranges;
-    f->redirects &= out->redirects;
     f->can_tier &= out->can_tier;
     each (cost, out->costs) {
         struct cost_row row = {.name = cost->name, .known_ms = cost->known_ms, .unread_ms = cost->unread_ms};
@@ -55,7 +54,7 @@ static void read_traffic(struct tool *t, struct cost_facts *f, struct missing_no
     session_wait(t);
     map_init(&users, t->heap, (uint64_t)session_now(t));
     map_init(&topics, t->heap, (uint64_t)session_now(t));
-    f->has_rack_ranges = f->redirects = f->can_tier = true;
+    f->has_rack_ranges = f->can_tier = true;
     for (int i = 0; i < f->view.n_brokers; i++) {
         const int32_t id = brokers[i].id;
 

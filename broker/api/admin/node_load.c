@@ -2,7 +2,6 @@
  * each adds its counters. `weir cost` also asks for the bytes by zone. */
 #include "base/call.h"
 #include "broker/api/handlers.h"
-#include "broker/api/records/fetch_part.h"
 #include "broker/node/node.h"
 #include "broker/request/cost.h"
 #include "broker/request/load.h"
@@ -67,7 +66,6 @@ static void fill_costs(struct request *r, const struct cost_report *cost)
     out->observed_ms = cost->observed_ms;
     out->uptime_ms = cost->uptime_ms;
     out->has_rack_ranges = config_list(r->net->config, C_client_rack_ranges).n > 0;
-    out->redirects = fetch_has_replica_selector(r->net->config);
     out->can_tier = r->net->node->bucket && image_feature(r->net->image, FEATURE_WEIR) >= WEIR_VERSION_TIERS;
 }
 

@@ -282,7 +282,7 @@ static void reader_init(struct fetch_reader *reader, struct request *r)
     reader->max_bytes = min(in->max_bytes, limit);
     reader->deadline = loop_now(r->net->loop) + (int64_t)in->max_wait_ms * NS_PER_MS;
     reader->kind->begin(r, reader);
-    cost_begin_fetch(r, reader->is_broker ? reader->replica : -1, in->rack_id);
+    cost_begin_fetch(r, reader->is_broker ? reader->replica : -1, in->rack_id, fetch_consumer_is_movable);
 }
 
 /* Finds or begins the request's fetch session. A request without one gets a temporary session, so that all

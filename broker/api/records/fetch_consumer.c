@@ -78,6 +78,17 @@ static bool follows_redirects(const struct request *r)
     return false;
 }
 
+bool fetch_consumer_is_movable(const struct request *r)
+{
+    const struct FetchRequest *in = r->in;
+
+    if (r->version < FOLLOWERS_FROM)
+        return false;
+    if (in->rack_id.len > 0) /* a selector redirects such a consumer already */
+        return !fetch_has_replica_selector(r->net->config);
+    return follows_redirects(r);
+}
+
 /* Returns the rack that the consumer names, or else the rack of its address. */
 static struct slice find_rack(struct request *r)
 {

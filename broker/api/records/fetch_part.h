@@ -139,6 +139,8 @@ extern const struct fetch_kind fetch_by_consumer, fetch_by_follower;
 /* Returns the max.bytes that a consumer has asked for, lowered to fetch.max.bytes and to what the consumer's
  * quota allows at once. */
 int64_t fetch_consumer_max_bytes(const struct request *r, int64_t asked);
+/* Returns true if setting client.rack.ranges would make leaders redirect the sender of this Fetch. */
+bool fetch_consumer_is_movable(const struct request *r);
 bool fetch_has_replica_selector(const struct config *config); /* true if replica.selector.class is set */
 
 /* Initializes `part`, which is the state of one partition in a fetch. `part` must be zeroed before. */

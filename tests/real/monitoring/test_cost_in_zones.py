@@ -59,10 +59,11 @@ class Zones:
             producer.produce(topic, make_value(chance), b"%d" % i, partition=i % PARTITIONS, timestamp=int(time.time() * 1000) - age_ms)
         assert producer.flush(LIMIT) == 0
 
-    def read_last(self, zone, topic, n, settings=None):
+    def read_last(self, zone, topic, n, version):
+        """The consumer claims that version of librdkafka, by which the brokers decide whether to redirect it."""
         with on_host(f"host{ZONES[zone]}"):
             consumer = clients.consumer(self.cluster, {"enable.partition.eof": False, "max.partition.fetch.bytes": FETCH_BYTES,
-                                                       **(settings or {})})
+                                                       "client.software.name": "librdkafka", "client.software.version": version})
         ends = [consumer.get_watermark_offsets(TopicPartition(topic, p), LIMIT)[1] for p in range(PARTITIONS)]
         consumer.assign([TopicPartition(topic, p, end - n // PARTITIONS) for p, end in enumerate(ends)])
         assert len(consumer.consume(n, LIMIT)) == n
@@ -76,8 +77,10 @@ class Zones:
         if with_debug:
             self.write("c", "debug", noise, 1500)
         for zone in ZONES:
-            self.read_last(zone, "clicks", 3000)
-        self.read_last("c", "video", 1500)
+            self.read_last(zone, "clicks", 3000, "2.1.1")
+        before_video = bytes_between_zones()
+        self.read_last("c", "video", 1500, "2.0.2")
+        self.bytes_of_old_consumer = bytes_between_zones() - before_video
         return bytes_between_zones() - before
 
     def file_bytes(self, topic):
@@ -144,15 +147,11 @@ def test_the_traffic_is_that_of_the_network_and_each_advice_saves_what_it_promis
     with_zones = zones.load()
     assert_traffic(cost, advice, at_first - with_zones)
 
-    # Now each byte is counted, also those of a consumer that names a wrong rack, and so reads from far away.
-    before = bytes_between_zones()
-    zones.read_last("a", "video", 1500, {"client.rack": "b"})
-    from_afar = bytes_between_zones() - before
-    counted = with_zones + from_afar
+    # Now the zone of each byte is known. Only the consumer with the old library still reads from other zones.
     cost = zones.cost()
-    assert_traffic(cost, flows(cost, *PLANTED), counted)
-    assert_near(zones.metric(r'weir_zone_bytes_total\{.*peer_zone="other"\}') - in_metrics, counted)
-    assert_traffic(cost, flows(cost, "consumers"), from_afar)
+    assert_traffic(cost, flows(cost, *PLANTED), with_zones)
+    assert_near(zones.metric(r'weir_zone_bytes_total\{.*peer_zone="other"\}') - in_metrics, with_zones)
+    assert_traffic(cost, flows(cost, "consumers"), zones.bytes_of_old_consumer)
     assert_near(cost["diskBytes"], sum(map(zones.file_bytes, ["clicks", "video", "debug"])))
 
     advice, uncompressed = advice_of(cost)["compression", "clicks"], zones.file_bytes("clicks")

@@ -107,14 +107,15 @@ static const struct {
     double share_saved;
 } REPLICAS[] = {{1, 0}, {2, 0.5}, {3, 1}};
 
-/* A consumer can read in its own zone only if that zone has a replica. */
+/* A consumer can read in its own zone only if it is redirected, and that zone has a replica. */
 TEST_EACH(cost_advice, zones_save_only_where_replicas_are, REPLICAS)
 {
     struct cost_world w;
 
     world_init(&w);
     w.partitions[0].n = w.partitions[1].n = row->replicas;
-    w.row.rates[cost_index(FLOW_CONSUMERS, ZONE_OTHER)] = 1000;
+    w.row.rates[cost_index(FLOW_CONSUMERS, ZONE_OTHER)] = 1500;
+    w.row.rates[cost_index(FLOW_MOVABLE, ZONE_OTHER)] = 1000;
     (void)sum_up(&w);
     CHECK(advise_and_drop(&w, "zones").traffic == row->share_saved * 1000 * COST_MONTH_S);
 }

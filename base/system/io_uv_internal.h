@@ -81,7 +81,8 @@ struct scheduled {
     struct list in_loops, in_ready;
     enum { SLEEPING, READY, RUNNING, RUNNING_AND_WOKEN } state;
     bool has_socket_events;
-    int64_t due; /* while the loop sleeps, the time of the loop's earliest timer */
+    bool has_used_up_watch; /* Those events were reported by the epoll that reports a loop only once. */
+    int64_t due;            /* while the loop sleeps, the time of the loop's earliest timer */
 };
 
 /* In each turn, an event loop handles its sockets, its mailbox of posted messages, its timers and its pending
@@ -138,8 +139,8 @@ struct loop {
     /* True if the loop must run libuv's poll before it sleeps: its sockets may have more events, or libuv has
      * yet to tell the kernel which sockets to watch. */
     bool must_poll;
-    /* True if the scheduler has reported socket events for this loop. The scheduler reports no further events
-     * until it watches the loop's sockets again. */
+    /* True while the scheduler may report no further socket events for this loop, so that the loop has to poll
+     * its sockets itself until they have none. */
     bool is_unwatched;
     struct list conns, listeners;
     struct list unsent; /* connections that have data to write */

@@ -237,7 +237,7 @@ static void on_event(uv_poll_t *poll, int status, int events)
     if (c->ending)
         return;
     loop_mark_awake(c->loop);
-    c->loop->must_poll = true;
+    c->loop->must_poll |= c->loop->is_unwatched;
     step_begin(c->loop);
     handle_poll_events(c, status, events);
     step_end(c->loop, (const void *)handle_poll_events);

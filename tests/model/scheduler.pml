@@ -6,7 +6,7 @@
  *   FLAW    weir's rules, or what is left out of them
  *
  * Any callback may block for ever. So wherever the model ends, each loop that isn't blocked must have handled all its events.
- * Time is left out: the alarm may ring whenever it is set, and a thread may leave whenever another is idle. A timer is a message here,
+ * Time is left out: alarm_fd may fire whenever it is set, also once too early, a stopped alarm may leave it set, and a thread may leave whenever another is idle. A timer is a message here,
  * and the mailbox of io_uv_loop.c is one flag. */
 
 #define NONE          0
@@ -16,6 +16,8 @@
 #define NO_NEXT_TURN  4 /* an event during a turn is ignored */
 #define WAKE_STOLEN   5 /* a busy thread that polls doesn't notice that it has taken an idle thread's wake-up */
 #define LAST_LEAVES   6 /* a thread leaves although no other is idle, and sets no alarm */
+#define EARLY_IGNORED 7 /* alarm_fd isn't set again after it has fired too early */
+#define ALWAYS_JOINS  8 /* a spare thread joins whenever alarm_fd fires, although the alarm has been stopped */
 
 #define SLEEPING 0
 #define READY    1
@@ -24,18 +26,19 @@
 
 /* under the lock */
 byte state[LOOPS], n_idle, n_spare = LOOPS - 1;
-bool has_socket_events[LOOPS], is_wake_sent, is_alarm_set;
+bool has_socket_events[LOOPS], has_used_up_watch[LOOPS], is_wake_sent, is_alarm_set, has_fired_early;
 chan ready = [LOOPS] of { byte };
 
 /* in the kernel */
-bool wake_fd, alarm_fd, has_bytes[LOOPS], is_unwatched[LOOPS];
+bool wake_fd[2]; /* an edge in shared_fd, and one in alone_fd */
+bool alarm_fd, has_bytes[LOOPS], is_unwatched[LOOPS];
 
 /* of the loops */
 bool has_mail[LOOPS], is_blocked[LOOPS];
 byte threads_in[LOOPS], events_left = EVENTS;
 
-#define is_reported(i) (i < LOOPS && has_bytes[i % LOOPS] && !is_unwatched[i % LOOPS])
-#define any_event (wake_fd || is_reported(0) || is_reported(1) || is_reported(2))
+#define is_reported(i) (i < LOOPS && has_bytes[i % LOOPS] && (is_alone || !is_unwatched[i % LOOPS]))
+#define any_event (wake_fd[is_alone] || is_reported(0) || is_reported(1) || is_reported(2))
 
 inline make_ready(x) {
     if
@@ -51,12 +54,13 @@ inline unlock() {
     is_wake_sent = is_wake_sent || needs_wake;
     if
     :: is_alarm_set != (n_idle == 0 && n_spare > 0) -> is_alarm_set = !is_alarm_set; alarm_fd = is_alarm_set && FLAW != NO_ALARM
+    :: is_alarm_set && n_idle > 0 -> is_alarm_set = false
     :: else
     fi
 }
 
 inline send_wake() {
-    d_step { wake_fd = wake_fd || needs_wake; needs_wake = false }
+    d_step { wake_fd[0] = wake_fd[0] || needs_wake; wake_fd[1] = wake_fd[1] || needs_wake; needs_wake = false }
 }
 
 inline choose(x) {
@@ -74,7 +78,7 @@ inline post(x) {
 
 proctype thread(bool is_spare) {
     byte l, i;
-    bool needs_wake, is_idle, polls, got_wake, got[LOOPS];
+    bool needs_wake, is_idle, is_alone, polls, watches_again, got_wake, got[LOOPS];
 
     if
     :: is_spare -> goto spare
@@ -82,14 +86,18 @@ proctype thread(bool is_spare) {
     fi;
 spare:
     atomic { alarm_fd -> alarm_fd = false };
-    atomic { n_spare--; is_alarm_set = true; alarm_fd = FLAW != ONE_JOINS; goto work };
+    if
+    :: atomic { !is_alarm_set && FLAW != ALWAYS_JOINS -> goto spare }
+    :: atomic { is_alarm_set && !has_fired_early -> has_fired_early = true; alarm_fd = FLAW != EARLY_IGNORED; goto spare }
+    :: atomic { is_alarm_set || FLAW == ALWAYS_JOINS -> n_spare--; is_alarm_set = true; alarm_fd = FLAW != ONE_JOINS; goto work }
+    fi;
 
 work:
     /* The lock is free here, which the code doesn't allow. That only adds orders of events. */
     if
     :: atomic { len(ready) > 0 ->
                 ready ? l; assert(state[l] == READY); state[l] = RUNNING; polls = has_socket_events[l];
-                has_socket_events[l] = false; unlock() };
+                watches_again = has_used_up_watch[l]; has_socket_events[l] = false; has_used_up_watch[l] = false; unlock() };
        send_wake();
        d_step { threads_in[l]++; assert(threads_in[l] == 1); has_mail[l] = false; has_bytes[l] = has_bytes[l] && !polls };
        if
@@ -100,7 +108,7 @@ work:
        :: is_blocked[l] = true; false
        :: skip
        fi;
-       is_unwatched[l] = is_unwatched[l] && !polls;
+       is_unwatched[l] = is_unwatched[l] && !watches_again;
        d_step {
            threads_in[l]--;
            i = state[l]; state[l] = SLEEPING;
@@ -108,7 +116,7 @@ work:
            :: i == WOKEN -> make_ready(l)
            :: else
            fi;
-           i = 0; l = 0; polls = false
+           i = 0; l = 0; polls = false; watches_again = false
        }
     :: atomic { len(ready) == 0 && (n_idle > 0 || FLAW == LAST_LEAVES) ->
                 n_spare++;
@@ -117,22 +125,25 @@ work:
                 :: else
                 fi };
        send_wake(); goto spare
-    :: atomic { len(ready) == 0 || n_idle == 0 -> is_idle = len(ready) == 0; n_idle = n_idle + is_idle; unlock() };
+    :: atomic { len(ready) == 0 || n_idle == 0 ->
+                is_idle = len(ready) == 0; is_alone = n_spare == LOOPS - 1; n_idle = n_idle + is_idle; unlock() };
        send_wake();
        d_step { !is_idle || any_event ->
-                got_wake = wake_fd; wake_fd = false;
-                for (i : 0 .. LOOPS - 1) { got[i] = is_reported(i); is_unwatched[i] = is_unwatched[i] || got[i] };
+                assert(!(is_idle && is_alone) || n_spare == LOOPS - 1); /* rule 5 */
+                got_wake = wake_fd[is_alone]; wake_fd[is_alone] = false;
+                for (i : 0 .. LOOPS - 1) { got[i] = is_reported(i); is_unwatched[i] = is_unwatched[i] || got[i] && !is_alone };
                 i = 0 };
        d_step {
            n_idle = n_idle - is_idle;
            is_wake_sent = is_wake_sent && !(got_wake && (is_idle || FLAW != WAKE_STOLEN));
            for (i : 0 .. LOOPS - 1) {
                if
-               :: got[i] -> has_socket_events[i] = true; make_ready(i); got[i] = false
+               :: got[i] -> has_socket_events[i] = true; has_used_up_watch[i] = has_used_up_watch[i] || !is_alone;
+                            make_ready(i); got[i] = false
                :: else
                fi
            };
-           i = 0; got_wake = false; is_idle = false
+           i = 0; got_wake = false; is_idle = false; is_alone = false
        }
     fi;
     goto work

@@ -16,7 +16,8 @@ def test_each_loop_that_is_not_blocked_handles_its_events(tmp_path, parameters):
     assert find_counterexample(MODEL, tmp_path, f"FLAW=NONE {parameters}", "-DCOLLAPSE") is None
 
 
-@pytest.mark.parametrize("flaw", ["NO_ALARM", "ONE_JOINS", "NO_WAKE", "NO_NEXT_TURN", "WAKE_STOLEN", "LAST_LEAVES"])
+@pytest.mark.parametrize("flaw", ["NO_ALARM", "ONE_JOINS", "NO_WAKE", "NO_NEXT_TURN", "WAKE_STOLEN", "LAST_LEAVES", "EARLY_IGNORED",
+                                  "ALWAYS_JOINS"])
 def test_each_simpler_scheduler_leaves_a_loop_waiting(tmp_path, flaw):
     """No part of the hand-over can be left out."""
     assert find_counterexample(MODEL, tmp_path, f"FLAW={flaw} LOOPS=3 EVENTS=3", "-DCOLLAPSE")

@@ -15,12 +15,18 @@
  * all threads are busy for more than two thirds of the time. Spare threads then join one by one, until a
  * thread is idle again.
  *
+ * A busy broker wakes up thousands of times a second, so a wake-up should make few system calls. The usual one
+ * makes two: one epoll names the loops that have events, and each loop's own epoll names the sockets. See
+ * poll_events() and stop_alarm() for the calls that are left out.
+ *
  * Always, while the lock is free (unlock() sees to rules 2 and 3, and tests/model/scheduler.pml checks all
- * four):
+ * five):
  * 1. Only the thread that has taken a loop from the queue touches that loop, until the turn ends.
  * 2. If a loop is ready and a thread is idle, then wake_fd has been written.
- * 3. If no thread is idle and a thread is spare, then the alarm is set.
- * 4. No event is lost: a loop for which one arrives during its turn gets another turn. */
+ * 3. If no thread is idle and a thread is spare, then the alarm is set, and alarm_fd fires no later than the
+ *    alarm is due.
+ * 4. No event is lost: a loop for which one arrives during its turn gets another turn.
+ * 5. While a thread waits in alone_fd, all other threads are spare. */
 #include "base/system/io_uv_system.h"
 #include "base/system/linux/io_uv_malloc.h"
 #include <errno.h>
@@ -38,8 +44,14 @@ enum {
     EVENTS_AT_ONCE = 64
 };
 
+/* See stop_alarm(). A wait of LONG_WAIT_NS probably outlasts alarm_fd, which has 1 to 2 ms left when a wait
+ * begins. Waking a spare thread in vain costs as much as stopping and setting alarm_fd VAIN_WAKE_COST times
+ * (measured: 15 µs against 5 µs). SAVING_MAX lets a few long waits outweigh any number of earlier short ones. */
+enum { LONG_WAIT_NS = ALARM_MAX_NS * 3 / 4, VAIN_WAKE_COST = 3, SAVING_MAX = 8 };
+
 struct scheduler {
-    int events_fd; /* epoll of idle threads: wake_fd, timer_fd, and the epoll of each loop */
+    /* The epolls of idle threads. Both have wake_fd, timer_fd, and the epoll of each loop. */
+    int alone_fd, shared_fd;
     int wake_fd;
     int timer_fd; /* for the earliest timer of the sleeping loops */
     int spare_fd; /* epoll of spare threads: alarm_fd. epoll wakes one thread, and read() would wake all. */
@@ -51,6 +63,8 @@ struct scheduler {
     bool is_wake_sent, is_alarm_set, is_ending;
     int64_t timer_due;                   /* of timer_fd; INT64_MAX: not set */
     int64_t alarm_due, alarm_stopped_at; /* the difference is what the alarm has left */
+    int64_t alarm_fd_due;                /* INT64_MAX: not set */
+    int recent_saving; /* what leaving alarm_fd set would have saved lately, from -SAVING_MAX to SAVING_MAX */
     int64_t next_poll, next_leave;
 };
 
@@ -64,11 +78,20 @@ static void set_timer_fd(int fd, int64_t due)
     ASSERT(timerfd_settime(fd, TFD_TIMER_ABSTIME, &when, NULL) == 0);
 }
 
-static void set_alarm(struct scheduler *s, int64_t due)
+static void set_alarm_fd(struct scheduler *s, int64_t due)
+{
+    s->alarm_fd_due = due;
+    set_timer_fd(s->alarm_fd, due);
+}
+
+/* Makes the alarm ring in `left` nanoseconds. alarm_fd stays as it is if it fires in the second half of that
+ * time: should alarm_fd really fire early, has_alarm_rung() sets it again. */
+static void set_alarm(struct scheduler *s, int64_t now, int64_t left)
 {
     s->is_alarm_set = true;
-    s->alarm_due = due;
-    set_timer_fd(s->alarm_fd, due);
+    s->alarm_due = now + left;
+    if (s->alarm_fd_due <= now + left / 2 || s->alarm_fd_due > s->alarm_due)
+        set_alarm_fd(s, s->alarm_due);
 }
 
 /* Lets the alarm count down again, from the time that it had left plus what it has gained while it was
@@ -76,17 +99,32 @@ static void set_alarm(struct scheduler *s, int64_t due)
 static void resume_alarm(struct scheduler *s)
 {
     const int64_t now = clock_ns();
-    const int64_t left =
-        max(s->alarm_due - s->alarm_stopped_at, 0) + WINDING_FACTOR * (now - s->alarm_stopped_at);
+    const int64_t waited = now - s->alarm_stopped_at;
+    const int64_t left = max(s->alarm_due - s->alarm_stopped_at, 0) + WINDING_FACTOR * waited;
 
-    set_alarm(s, now + min(left, ALARM_MAX_NS));
+    if (waited < LONG_WAIT_NS)
+        s->recent_saving = min(s->recent_saving + 1, SAVING_MAX);
+    else
+        s->recent_saving = max(s->recent_saving - VAIN_WAKE_COST, -SAVING_MAX);
+    set_alarm(s, now, min(left, ALARM_MAX_NS));
 }
 
+/* Stopping alarm_fd, and setting it after the wait, takes two system calls. Leaving alarm_fd set takes none,
+ * but wakes a spare thread in vain if the wait is long. So alarm_fd stays set while most waits are short. */
 static void stop_alarm(struct scheduler *s)
 {
     s->is_alarm_set = false;
     s->alarm_stopped_at = clock_ns();
-    set_timer_fd(s->alarm_fd, INT64_MAX);
+    if (s->recent_saving <= 0)
+        set_alarm_fd(s, INT64_MAX);
+}
+
+/* Call this when alarm_fd has fired. Returns false if the alarm has been stopped or wound up meanwhile. */
+static bool has_alarm_rung(struct scheduler *s, int64_t now)
+{
+    if (s->is_alarm_set && now < s->alarm_due)
+        set_alarm_fd(s, s->alarm_due);
+    return s->is_alarm_set && now >= s->alarm_due;
 }
 
 static void wake_idle_thread(struct scheduler *s)
@@ -153,15 +191,20 @@ static void on_timer(struct scheduler *s, int64_t now)
 }
 
 /* Makes each loop ready for which an event has arrived. If no loop is ready yet, the thread is idle, and
- * waits for an event. */
+ * waits for an event.
+ *
+ * alone_fd reports a loop for as long as the loop's sockets have events. That needs no further system call,
+ * but suits only a thread that works alone: a second thread would spin while the first runs the loop. So several
+ * threads use shared_fd, which reports a loop once, and then has to be asked again (watch_sockets_once()). */
 static void poll_events(struct scheduler *s)
 {
     struct epoll_event v[EVENTS_AT_ONCE];
     const bool is_idle = list_empty(&s->ready);
+    const bool is_alone = s->n_threads - s->n_spare == 1;
 
     s->n_idle += is_idle;
     unlock(s);
-    const int n = epoll_wait(s->events_fd, v, EVENTS_AT_ONCE, is_idle ? -1 : 0);
+    const int n = epoll_wait(is_alone ? s->alone_fd : s->shared_fd, v, EVENTS_AT_ONCE, is_idle ? -1 : 0);
     ASSERT(n >= 0 || errno == EINTR);
     lock(s);
     s->n_idle -= is_idle;
@@ -177,18 +220,19 @@ static void poll_events(struct scheduler *s)
             struct scheduled *l = v[i].data.ptr;
 
             l->has_socket_events = true;
+            l->has_used_up_watch |= !is_alone;
             make_ready(s, l);
         }
     }
 }
 
-/* Asks epoll to report the next event of the loop's sockets, but only once. From then on the loop polls its
- * sockets itself, for as long as they have events. */
-static int watch_sockets(struct scheduler *s, struct loop *loop, int operation)
+/* Asks shared_fd to report the next event of the loop's sockets, but only once. From then on the loop polls
+ * its sockets itself, for as long as they have events. */
+static int watch_sockets_once(struct scheduler *s, struct loop *loop, int operation)
 {
     struct epoll_event e = {.events = EPOLLIN | EPOLLONESHOT, .data.ptr = &loop->scheduled};
 
-    return epoll_ctl(s->events_fd, operation, uv_backend_fd(&loop->uv), &e);
+    return epoll_ctl(s->shared_fd, operation, uv_backend_fd(&loop->uv), &e);
 }
 
 /* Runs one turn of the loop that has waited longest. The lock is released during the turn. */
@@ -200,15 +244,15 @@ static void run_first_ready_loop(struct scheduler *s, int64_t now)
     ASSERT(l->state == READY);
     list_remove(&l->in_ready);
     l->state = RUNNING;
-    if (l->has_socket_events)
-        loop->must_poll = loop->is_unwatched = true;
-    l->has_socket_events = false;
+    loop->must_poll |= l->has_socket_events;
+    loop->is_unwatched |= l->has_used_up_watch;
+    l->has_socket_events = l->has_used_up_watch = false;
     unlock(s);
 
     const int64_t due = loop_run_shared_turn(loop, now);
     if (due != LOOP_ENDED && loop->is_unwatched && !loop->must_poll) {
         loop->is_unwatched = false;
-        ASSERT(watch_sockets(s, loop, EPOLL_CTL_MOD) == 0);
+        ASSERT(watch_sockets_once(s, loop, EPOLL_CTL_MOD) == 0);
     }
 
     lock(s);
@@ -245,22 +289,27 @@ static void work(struct scheduler *s)
  * the thread has become spare, so a thread that has worked goes on trimming its malloc arena. */
 static void wait_for_alarm(struct scheduler *s, bool has_worked)
 {
-    struct epoll_event e;
+    int64_t now = clock_ns();
+    int64_t next_trim = now + (int64_t)TRIM_MS * NS_PER_MS;
     int n;
 
     s->n_spare++;
-    unlock(s);
-    while ((n = epoll_wait(s->spare_fd, &e, 1, has_worked ? TRIM_MS : -1)) <= 0) {
-        ASSERT(n == 0 || errno == EINTR);
-        if (n == 0)
-            trim_arena();
-    }
-    lock(s);
-    s->n_spare--;
+    do {
+        struct epoll_event e;
 
-    const int64_t now = clock_ns();
+        unlock(s);
+        if (has_worked && now >= next_trim) {
+            trim_arena();
+            next_trim = now + (int64_t)TRIM_MS * NS_PER_MS;
+        }
+        n = epoll_wait(s->spare_fd, &e, 1, has_worked ? TRIM_MS : -1);
+        ASSERT(n >= 0 || errno == EINTR);
+        lock(s);
+        now = clock_ns();
+    } while (n <= 0 || !has_alarm_rung(s, now));
+    s->n_spare--;
     s->next_leave = now + LEAVE_NS;
-    set_alarm(s, now + ALARM_AGAIN_NS);
+    set_alarm(s, now, ALARM_AGAIN_NS);
 }
 
 void *scheduler_thread_main(void *loop)
@@ -302,26 +351,32 @@ struct scheduler *scheduler_new(struct heap *heap)
 {
     struct scheduler *s = heap_alloc(heap, sizeof(*s));
 
-    s->events_fd = require_success(epoll_create1(EPOLL_CLOEXEC));
+    s->alone_fd = require_success(epoll_create1(EPOLL_CLOEXEC));
+    s->shared_fd = require_success(epoll_create1(EPOLL_CLOEXEC));
     s->spare_fd = require_success(epoll_create1(EPOLL_CLOEXEC));
     s->wake_fd = require_success(eventfd(0, EFD_CLOEXEC));
     s->timer_fd = require_success(timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC));
     s->alarm_fd = require_success(timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC));
-    watch_counter(s->events_fd, &s->wake_fd);
-    watch_counter(s->events_fd, &s->timer_fd);
+    watch_counter(s->alone_fd, &s->wake_fd);
+    watch_counter(s->alone_fd, &s->timer_fd);
+    watch_counter(s->shared_fd, &s->wake_fd);
+    watch_counter(s->shared_fd, &s->timer_fd);
     watch_counter(s->spare_fd, &s->alarm_fd);
     /* The lock is held for a few microseconds at most, so spinning for it is cheaper than sleeping. */
     s->lock = (pthread_mutex_t)PTHREAD_ADAPTIVE_MUTEX_INITIALIZER_NP;
     list_init(&s->loops);
     list_init(&s->ready);
-    s->timer_due = INT64_MAX;
+    s->timer_due = s->alarm_fd_due = INT64_MAX;
     return s;
 }
 
 void scheduler_add(struct scheduler *s, struct loop *loop)
 {
+    struct epoll_event e = {.events = EPOLLIN, .data.ptr = &loop->scheduled};
+
     lock(s);
-    require_success(watch_sockets(s, loop, EPOLL_CTL_ADD));
+    require_success(epoll_ctl(s->alone_fd, EPOLL_CTL_ADD, uv_backend_fd(&loop->uv), &e));
+    require_success(watch_sockets_once(s, loop, EPOLL_CTL_ADD));
     list_add(&s->loops, &loop->scheduled.in_loops);
     make_ready(s, &loop->scheduled);
     unlock(s);
@@ -344,7 +399,8 @@ void scheduler_end(struct scheduler *s)
 
 void scheduler_drop(struct scheduler *s, struct heap *heap)
 {
-    close(s->events_fd);
+    close(s->alone_fd);
+    close(s->shared_fd);
     close(s->wake_fd);
     close(s->timer_fd);
     close(s->spare_fd);

@@ -181,7 +181,8 @@ static void limits_check(struct examination *x)
     } limits[] = {
         {LIMIT_REQUEST_MEMORY, FINDING_REQUEST_MEMORY}, {LIMIT_REQUEST_SIZE, FINDING_REQUEST_SIZE},
         {LIMIT_GROUPS, FINDING_GROUP_MEMORY},           {LIMIT_TRANSACTIONS, FINDING_TRANSACTION_MEMORY},
-        {LIMIT_METADATA, FINDING_METADATA_MEMORY},      {LIMIT_SCHEMAS, FINDING_SCHEMA_MEMORY}};
+        {LIMIT_METADATA, FINDING_METADATA_MEMORY},      {LIMIT_SCHEMAS, FINDING_SCHEMA_MEMORY},
+        {LIMIT_SERVING_LOOP, FINDING_LOOP_OVERLOADED}};
 
     for (size_t k = 0; k < sizeof(limits) / sizeof(limits[0]); k++) {
         struct subjects s = {0};

@@ -57,5 +57,6 @@ enum node_limit {
     LIMIT_GROUPS = 4,
     LIMIT_TRANSACTIONS = 8,
     LIMIT_METADATA = 16,
-    LIMIT_SCHEMAS = 32
+    LIMIT_SCHEMAS = 32,
+    LIMIT_SERVING_LOOP = 64 /* a serving loop was nearly out of processor time */
 };

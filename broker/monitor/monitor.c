@@ -6,6 +6,7 @@
 #include "broker/monitor/collect.h"
 #include "broker/monitor/exposition.h"
 #include "broker/monitor/lag_watch.h"
+#include "broker/monitor/loop_load.h"
 #include "broker/monitor/node_report.h"
 #include "broker/monitor/page.h"
 #include "broker/monitor/port.h"
@@ -40,6 +41,7 @@ struct monitor {
     struct collector *pulse;     /* for /health: asks only the loops that never wait for a disk */
     struct collector *quick;     /* for `weir status`, which must not wait for a loop that hangs */
     struct recent recent;
+    struct loop_load loop_load;
     struct lag_source lag_source;
     struct lag_watch *lag_watch;
     int group_reads; /* how many groups are being read for status pages */
@@ -687,6 +689,7 @@ static void monitor_close(struct msg *msg)
 
     m->stopping = true;
     timer_stop(&m->recount);
+    loop_load_stop(&m->loop_load);
     http_port_stop(&m->port, call_group_add(g, NULL));
     lag_watch_stop(m->lag_watch, call_group_add(g, NULL));
     if (m->reports > 0)
@@ -694,12 +697,19 @@ static void monitor_close(struct msg *msg)
     call_group_close(g);
 }
 
-static void start_watching_lag(struct msg *msg)
+static void start_watching_broker(struct msg *msg)
 {
     struct monitor *m = container_of(msg, struct monitor, serve);
 
-    if (!m->stopping)
-        lag_watch_start(m->lag_watch);
+    if (m->stopping)
+        return;
+    lag_watch_start(m->lag_watch);
+    loop_load_start(&m->loop_load, m->node, m->loop);
+}
+
+int64_t monitor_loop_overloaded_at(const struct monitor *m)
+{
+    return m ? loop_load_overloaded_at(&m->loop_load) : 0;
 }
 
 struct loop *monitor_loop(const struct monitor *m)
@@ -713,7 +723,7 @@ void monitor_set_stage(struct monitor *m, enum node_stage stage)
         return;
     atomic_store(&m->stage, stage);
     if (stage == NODE_SERVES && config_is_broker(m->node->config))
-        loop_post(m->loop, &m->serve, start_watching_lag);
+        loop_post(m->loop, &m->serve, start_watching_broker);
 }
 
 void monitor_set_quorum_lost(struct monitor *m, bool is)

@@ -34,6 +34,8 @@ struct http_port *monitor_http_port(struct monitor *m);
 void monitor_subscribe_to_images(struct monitor *m);
 /* Returns the monitor's event loop. May be called on any loop. */
 struct loop *monitor_loop(const struct monitor *m);
+/* Returns when a serving loop was last overloaded (loop_load.h), or 0. May be called on any loop. `m` may be NULL. */
+int64_t monitor_loop_overloaded_at(const struct monitor *m);
 /* Sets the stage that /health/ready reports. Each stage may be set at most once. `m` may be NULL. */
 void monitor_set_stage(struct monitor *m, enum node_stage stage);
 /* Adds the lagging groups to a NodeStatus report. Unless the request asks for a brief report, also adds all

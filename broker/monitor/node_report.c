@@ -7,6 +7,7 @@
 #include "broker/control/registration/log_reports.h"
 #include "broker/events/events.h"
 #include "broker/monitor/balancer_report.h"
+#include "broker/monitor/monitor.h"
 #include "broker/monitor/status.h"
 #include "broker/request/net.h"
 #include "broker/services/coordinator/coordinator.h"
@@ -38,7 +39,8 @@ static int32_t limits_reached(const struct node *node, int64_t now)
                 {LIMIT_GROUPS, state->refused_at[STATE_SHARE_FETCHES]},
                 {LIMIT_TRANSACTIONS, state->refused_at[STATE_TRANSACTIONS]},
                 {LIMIT_METADATA, state->refused_at[STATE_METADATA]},
-                {LIMIT_SCHEMAS, state->refused_at[STATE_SCHEMAS]}};
+                {LIMIT_SCHEMAS, state->refused_at[STATE_SCHEMAS]},
+                {LIMIT_SERVING_LOOP, monitor_loop_overloaded_at(node->monitor)}};
     int32_t reached = 0;
 
     for (size_t i = 0; i < sizeof(last) / sizeof(last[0]); i++)

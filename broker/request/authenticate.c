@@ -12,7 +12,8 @@
  * 5. TLS handshakes and the steps of slow SASL mechanisms run in the pool. Each loop has a queue for either,
  *    with one job at a time. So a flood of logins delays only other logins on the same loops, and a Kerberos
  *    step that hangs delays no TLS handshake. The inter-broker listener has queues of its own, so that
- *    brokers don't wait for the clients of other listeners. */
+ *    brokers don't wait for the clients of other listeners.
+ * 6. On a large machine, a serving loop has several times the limits of rules 3 and 5 (login_capacity()). */
 #include "broker/request/internal.h"
 #include "broker/request/refusal_events.h"
 #include "metadata/token.h"
@@ -27,17 +28,38 @@ enum {
     /* Tokens stay queued in the pool even after their connections close, so they need a limit of their
      * own. */
     STEP_BYTES = 4096, /* the cost of one step, in addition to its frame */
-    STEPS_BYTES_MAX = LOGIN_BYTES_MAX + LOGIN_SLOTS * STEP_BYTES,
 };
 #define AUTHENTICATE_NS (10 * NS_PER_S)
 
+/* Returns the factor for a loop's limits on logins. After a restart, thousands of clients log in at once, and
+ * the pool does that work on cores that the few serving loops leave idle. So a broker with more than 8 cores
+ * runs one login for every two cores: on 32 cores, each of 4 loops runs 4. */
+static int login_capacity(const struct net *net)
+{
+    enum { LOOPS_MIN = 4 };
+    const struct serving_loops *serving = net->shared->node->serving;
+
+    if (!serving)
+        return 1;
+    return max(io_cores(net->io) / 2 / max(serving->n, LOOPS_MIN), 1);
+}
+
 void logins_init(struct net *net)
 {
-    pending_conns_init(&net->unauthenticated, net->io, LOGIN_SLOTS, LOGIN_BYTES_MAX);
+    const int capacity = login_capacity(net);
+
+    pending_conns_init(&net->unauthenticated, net->io, capacity * LOGIN_SLOTS,
+                       (size_t)capacity * LOGIN_BYTES_MAX);
     for (int i = 0; i < 2; i++) {
-        pool_queue_init(&net->handshakes[i], net->shared->node->pool, 1);
-        pool_queue_init(&net->logins[i], net->shared->node->pool, 1);
+        pool_queue_init(&net->handshakes[i], net->shared->node->pool, capacity);
+        pool_queue_init(&net->logins[i], net->shared->node->pool, capacity);
     }
+}
+
+/* Returns how many bytes the loop's login steps may hold in the pool. */
+static size_t steps_bytes_max(const struct net *net)
+{
+    return net->unauthenticated.bytes_max + (size_t)net->unauthenticated.slots_max * STEP_BYTES;
 }
 
 void logins_drop(struct net *net)
@@ -467,7 +489,7 @@ static void start_processing_token(struct request *r, struct slice token)
         respond_to_token(r);
         return;
     }
-    if (net->login_bytes > STEPS_BYTES_MAX) {
+    if (net->login_bytes > steps_bytes_max(net)) {
         authentication_return_exchange(&r->conn->authentication, lent);
         request_abort(r);
         return;

@@ -10,16 +10,21 @@
 
 /* ---- creating loops ---- */
 
-/* Half of the cores are left to the kernel's network stack, the pool and Raft. On most machines, two cores
- * also share one physical core. */
+/* Each loop has its own fetch stream to each other broker, so more loops mean smaller fetches, more system
+ * calls and more connections. A broker therefore gets few loops: 4 on 32 cores (docs/benchmarks.md has what they
+ * carry). It gets no fewer, because an append that blocks stalls its loop. On a small machine, half of the cores are left
+ * to the kernel's network stack, the pool and Raft. */
 int serving_loop_count(const struct node *n)
 {
+    enum { USUAL_LOOPS = 4, CORES_PER_LOOP = 8 };
     const int given = (int)config_int(n->config, C_num_serving_threads);
-    const int half = io_cores(n->io) / 2;
+    const int cores = io_cores(n->io);
+    const int wanted = max(cores / CORES_PER_LOOP, USUAL_LOOPS);
+    const int affordable = max(cores / 2, 1);
 
     if (!config_is_broker(n->config))
         return 0;
-    return given > 0 ? given : max(half, 1);
+    return given > 0 ? given : min(wanted, affordable);
 }
 
 static void serving_loop_on_image(struct serving_loop *serving, const struct published *old,

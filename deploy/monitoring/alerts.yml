@@ -422,6 +422,14 @@ groups:
           summary: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $labels.instance }} refuses connections"
           action: "The node's log says which limit was reached; max.connections is at most half of the service's LimitNOFILE."
 
+      - alert: WeirLoopOverloaded
+        expr: weir_finding{finding="LOOP_OVERLOADED"}
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}A serving loop was nearly out of processor time on broker {{ $labels.instance }} in the last few minutes"
+          action: "If the machine has idle cores, raise num.serving.threads on all brokers, and otherwise add brokers; if weir_loop_cpu_seconds_total shows only one busy loop, spread its traffic over more partitions and connections."
+
       - alert: WeirRequestsWaitForMemory
         expr: weir_finding{finding="REQUEST_MEMORY"}
         for: 15m

@@ -111,6 +111,12 @@ static int usage(const char *program)
     return 2;
 }
 
+/* Returns a number of cores with which a broker has that many serving loops by default. */
+static long cores_for(long loops)
+{
+    return loops <= 4 ? 2 * loops : 8 * loops;
+}
+
 static int measure_failover(char **argv)
 {
     struct sim_options o = sim_plain(1);
@@ -121,7 +127,7 @@ static int measure_failover(char **argv)
     if (brokers < FAILOVER_BROKERS_MIN || brokers > FAILOVER_BROKERS_MAX || partitions < 1 ||
         partitions % FAILOVER_TOPIC_PARTITIONS != 0 || loops < 1 || loops_max < loops)
         return usage(argv[0]);
-    o.cores = (struct sim_range){2 * loops, 2 * loops_max + 1};
+    o.cores = (struct sim_range){cores_for(loops), cores_for(loops_max) + 1};
     o.memory_max = INT64_C(16) << 30;
     struct sim *s = sim_new_with(&o);
     failover_measure(s, (int)brokers, (int)partitions);

@@ -43,7 +43,7 @@ GIVE_WAY_SECONDS = 25  # less than replica.lag.time.max.ms, after which even a l
 AUDIT_SECONDS, FINAL_CHECK_SECONDS = 60, 45
 SLOWNESS_SECONDS = [5, 10, 20]
 WARM_UP_MINUTES, MEASURED_MINUTES_MIN = 5, 6
-MANY_LOOPS = "num.serving.threads=16"  # those of a machine with 32 cores
+MANY_LOOPS = "num.serving.threads=16"  # those of a machine with 128 cores
 # In a run of 30 minutes, some 100 faults lie between the figures that are compared. So a leak of 2 KiB for each fault fails the test.
 GROWTH_MAX = {"heap": 128 << 10, "resident": 512 << 10, "files": 10}
 METRICS_PORT = 9404

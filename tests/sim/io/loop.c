@@ -303,10 +303,10 @@ int64_t loop_spent(const struct loop *l)
     return ++l->io->s->spent_calls * LOOK_NS;
 }
 
-/* A simulated callback takes no time. */
+/* A simulated callback takes no time, unless its node has the processor of sim_processor(). */
 int64_t loop_cpu_ns(const struct loop *l)
 {
-    return 0;
+    return l->paid_ns;
 }
 
 int64_t loop_now(const struct loop *l)

@@ -31,6 +31,7 @@ int64_t processor_pay(struct loop *l)
         busy_loops += other != l && other->free_at > s->now;
     }
     l->owed_ns -= paid_ns;
+    l->paid_ns += paid_ns;
     return paid_ns * s->hosts[l->io->node].slowdown * busy_loops;
 }
 

@@ -153,7 +153,7 @@ struct loop {
     bool waited;      /* its file call ended while the node was paused */
     int64_t now;
     int64_t free_at;
-    int64_t owed_ns;           /* processor.c */
+    int64_t owed_ns, paid_ns;  /* processor.c */
     struct msg *first, **last; /* mailbox */
     int n_msgs;
     struct list timers; /* by due time, then by when they were set */

@@ -148,6 +148,10 @@ static void short_of_memory(struct world *w)
 {
     w->brokers[1].limits_reached = LIMIT_REQUEST_MEMORY;
 }
+static void loop_overloaded(struct world *w)
+{
+    w->brokers[1].limits_reached = LIMIT_SERVING_LOOP;
+}
 static void directory_full(struct world *w)
 {
     w->dirs[1].usable = 0;
@@ -459,6 +463,7 @@ static const struct {
     {throttled_move_delays_a_replica, VERDICT_WARNING, "a replica that isn't in sync",
      "the throttle of a move is set on broker 2"},
     {short_of_memory, VERDICT_WARNING, "had to wait for memory on broker 2", "queued.max.request.bytes"},
+    {loop_overloaded, VERDICT_WARNING, "out of processor time on broker 2", "num.serving.threads"},
     {directory_full, VERDICT_CRITICAL, "1 log directory is full: /d of broker 2", "add space"},
     {directory_hangs, VERDICT_CRITICAL, "1 log directory hangs: /d of broker 2", "kernel's log"},
     {leader_unreachable, VERDICT_WARNING, "can't fetch records: broker 2 from broker 1", "network"},

@@ -1,5 +1,6 @@
 /* The number of serving loops follows the cores, and may differ from one start to the next. */
 #include "broker/node/node.h"
+#include "broker/request/internal.h"
 #include "tests/unit/broker/support/node_world.h"
 
 enum { PARTITIONS = 24 };
@@ -17,12 +18,14 @@ static int serving_loops(int cores, const char *setting)
     return n;
 }
 
-/* A node has one serving loop for every two cores, and at least one. */
+/* A node has one serving loop for every two cores, and at least one. It has more than four only if each then has eight cores. */
 TEST(threads, their_number_follows_the_cores)
 {
     CHECK_EQ(serving_loops(1, NULL), 1);
     CHECK_EQ(serving_loops(2, NULL), 1);
-    CHECK_EQ(serving_loops(16, NULL), 8);
+    CHECK_EQ(serving_loops(8, NULL), 4);
+    CHECK_EQ(serving_loops(32, NULL), 4);
+    CHECK_EQ(serving_loops(64, NULL), 8);
 }
 
 /* num.serving.threads sets the number of serving loops. Kafka's two settings don't. */
@@ -31,6 +34,25 @@ TEST(threads, only_num_serving_threads_overrides_the_number)
     CHECK_EQ(serving_loops(4, "num.serving.threads=5"), 5);
     CHECK_EQ(serving_loops(4, "num.io.threads=5"), 2);
     CHECK_EQ(serving_loops(4, "num.network.threads=5"), 2);
+}
+
+/* On 32 cores, the four serving loops together take as many logins at a time as 16 loops do. */
+TEST(threads, fewer_loops_take_no_fewer_logins)
+{
+    static const char *const settings[] = {"num.serving.threads=0", "num.serving.threads=16"};
+    struct sim_options o = sim_plain(1);
+
+    o.cores = (struct sim_range){32, 32};
+    for (int i = 0; i < 2; i++) {
+        struct node_world *w = node_world_with(&o, 1, &settings[i], 1);
+        const struct serving_loops *loops = w->whole->node->serving;
+        const struct net *net = loops->v[0]->net->net;
+
+        CHECK_EQ(loops->n * net->handshakes[0].turns, 16);
+        CHECK_EQ(loops->n * net->logins[0].turns, 16);
+        CHECK_EQ(loops->n * net->unauthenticated.slots_max, 32000);
+        node_world_drop(w);
+    }
 }
 
 /* After a restart with another number of cores, partitions move to other threads and keep all their records, whether the node stopped

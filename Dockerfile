@@ -1,6 +1,6 @@
 # The container image, for the processor of the machine that builds it. docs/container.md is its manual.
 # `docker compose up`, `docker build` and `make image` all use this file, so it has no syntax that only one builder knows.
-ARG BASE=debian:12-slim
+ARG BASE=debian:13-slim
 
 FROM $BASE AS build
 WORKDIR /weir
@@ -37,7 +37,7 @@ FROM $BASE
 COPY --from=build /weir/packages /tmp/
 RUN apt-get update \
     && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
-        $(cat /tmp/packages) ca-certificates libcurl4 libgssapi-krb5-2 netcat-openbsd tzdata \
+        $(cat /tmp/packages) ca-certificates libcurl4t64 libgssapi-krb5-2 netcat-openbsd tzdata \
     && rm -rf /tmp/packages /var/lib/apt/lists/* /var/cache/apt/*
 COPY --from=build /installed/usr /usr
 COPY deploy/image /tmp/image

@@ -1,5 +1,5 @@
 #!/bin/bash
-# base.sh ARCHIVE.tar: makes the files of a base image like debian:12-slim, from the mirror that apt uses. So a release and the tests need
+# base.sh ARCHIVE.tar: makes the files of a base image like debian:13-slim, from the mirror that apt uses. So a release and the tests need
 # no registry. Needs root.
 set -eu
 uri=$(apt-get download --print-uris base-files 2>/dev/null) || true # 'MIRROR/pool/main/...
@@ -15,4 +15,4 @@ unshare --mount mmdebstrap --quiet --variant=minbase \
     --dpkgopt='path-exclude=/usr/share/doc/*' --dpkgopt='path-include=/usr/share/doc/*/copyright' \
     --dpkgopt='path-exclude=/usr/share/man/*' \
     --dpkgopt='path-exclude=/usr/share/locale/*' --dpkgopt='path-exclude=/usr/share/info/*' --dpkgopt=force-unsafe-io \
-    bookworm "$1" ${mirror:+"${mirror#\'}" "deb $security bookworm-security main"}
+    trixie "$1" ${mirror:+"${mirror#\'}" "deb $security trixie-security main"}

@@ -66,7 +66,7 @@ def test_compose_up_in_a_clone_builds_the_image_and_starts_the_cluster(docker, t
     def compose(*words):
         return docker("compose", *words, cwd=clone, timeout=debian.BUILD_S)
 
-    docker("import", BUILD / "base-image.tar", "debian:12-slim")
+    docker("import", BUILD / "base-image.tar", "debian:13-slim")
     compose("up", "--detach", "--wait")
     weir("produce", "--bootstrap-server", servers, "--topic", "t", input="a record\n")
     check_ui(lambda: compose("logs", "ui"))
@@ -78,4 +78,4 @@ def test_compose_up_in_a_clone_builds_the_image_and_starts_the_cluster(docker, t
 
 
 def test_the_image_is_built_with_debians_security_fixes():
-    assert "bookworm-security" in run("tar", "-xOf", BUILD / "base-image.tar", "./etc/apt/sources.list").stdout
+    assert "trixie-security" in run("tar", "-xOf", BUILD / "base-image.tar", "./etc/apt/sources.list").stdout

@@ -12,7 +12,7 @@ from harness import BUILD, kafka
 from harness.node import WEIR, Node, WeirProgram
 
 DATA = BUILD / "bench"
-LOOPS = 16  # as on a server with 32 cores
+LOOPS = 4  # as on a server with 32 cores
 LONGER_THAN_A_PAUSE_MS = 3_600_000
 INTERRUPTS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 

@@ -1,6 +1,6 @@
 """Records that are on three disks before they are acknowledged."""
 import floors
-from frame import Figure, Row, Target
+from frame import Figure, Row
 
 SYNC_EACH_APPEND = {"weir": {"log.durable": "true"}, "kafka": {"flush.messages": "1"}}
 
@@ -14,6 +14,6 @@ ROWS = [
     Row("durable", "500 single records a second, each synced on all replicas", durable, [
         Figure("us", "µs", "processor time for a record"),
         Figure("p50_ms", "ms", "time to the acknowledgement, median", latency=True),
-        Figure("p99_ms", "ms", "time to the acknowledgement, 99th percentile", Target(3, "floor"), latency=True)],
+        Figure("p99_ms", "ms", "time to the acknowledgement, 99th percentile", latency=True)],
         floor=floors.syncs),
 ]

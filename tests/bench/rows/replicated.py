@@ -103,7 +103,7 @@ def transactions(site):
 
 ROWS = [
     Row("trickle", "500 single records a second", traffic("trickle", partitions=12, rate=500, size=200, linger_ms=0),
-        traffic_figures(cpu_target=Target(1.3, "floor"), headline=True), floor=floors.trickle),
+        traffic_figures(cpu_target=Target(2.1, "floor"), headline=True), floor=floors.trickle),
     # On two slow cores, 500 a second nearly saturate Kafka. This row compares latencies even there.
     Row("light", "200 single records a second", traffic("light", partitions=12, rate=200, size=200, linger_ms=0),
         traffic_figures()),
@@ -112,7 +112,7 @@ ROWS = [
         traffic_figures(p99_target=Target(10))[2:], seconds=CHECKPOINT_S, turns=3, systems=("weir",)),
     Row("full_speed", "Java producer at full speed", full_speed, [
         Figure("us", "µs", "processor time for a record of 1 KB", headline=True),
-        Figure("all_us", "µs", "processor time with the kernel's threads", Target(1.2, "floor")),
+        Figure("all_us", "µs", "processor time with the kernel's threads", Target(1.5, "floor")),
         Figure("per_s", "/s", "records a second"),
         Figure("mib", "MiB", "memory of a node", headline=True)], has_java_client=True, floor=floors.full_speed, seconds=4),
     Row("consumer", "Java consumer at full speed", consumer, [

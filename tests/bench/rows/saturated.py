@@ -46,7 +46,7 @@ def batch(records, size, codec):
     return wire.batch(wire.compress(codec, data) if codec else data, codec, records)
 
 
-def client_words(site, topic, data):
+def client_words(site, topic, data, connections, in_flight):
     """Writes a request for each partition, and returns the words for saturate.c that follow the seconds."""
     directory, ports, words = systems.new_directory("requests"), site.admin.list_topics(timeout=30).brokers, []
     partitions = until("a broker knows the topic", lambda: site.partitions(topic))
@@ -57,16 +57,16 @@ def client_words(site, topic, data):
         with wire.Connection(f"127.0.0.1:{port}") as connection:
             while wire.produce_error(response := connection.exchange(request))[0]:
                 pass  # the leader hasn't heard of the topic yet
-    return [IN_FLIGHT, 4 + len(response), ERROR_AT + len(topic), *words * (CONNECTIONS // PARTITIONS)]
+    return [in_flight, 4 + len(response), ERROR_AT + len(topic), *words * (connections // PARTITIONS)]
 
 
-def saturate(name, records, size, cores=on_one_core, codec=0):
+def saturate(name, records, size, cores=on_one_core, codec=0, connections=CONNECTIONS, in_flight=IN_FLIGHT):
     def work(site):
         def turn(seconds):
             nonlocal bytes_per_s
             topic = next(topics)
             site.create(topic, PARTITIONS)
-            words = client_words(site, topic, data)
+            words = client_words(site, topic, data, connections, in_flight)
             with Reserve(bytes_per_s * seconds), cores(site) as client_cores, Span(site.meter, sync=False) as span:
                 requests = int(run("taskset", "-c", ",".join(map(str, client_cores)), BIN / "bench_saturate", seconds, *words).stdout)
             site.delete_topics()
@@ -82,6 +82,8 @@ def saturate(name, records, size, cores=on_one_core, codec=0):
 ROWS = [
     Row("core_records", "three nodes on one core, single records", saturate("core-records", 1, 200),
         [Figure("per_s", "/s", "records a second")], seconds=3),
+    Row("core_waiting", "three nodes on one core, single records from 96 connections that each wait for their response",
+        saturate("core-waiting", 1, 200, connections=96, in_flight=1), [Figure("per_s", "/s", "records a second")], seconds=3),
     Row("core_batches", "three nodes on one core, batches of 15 KB", saturate("core-batches", 15, 1000),
         [Figure("mb_per_s", "MB/s", "throughput")], seconds=3),
     # Each batch is small enough that its serving loop decompresses it, and so the serving loops need all cores.

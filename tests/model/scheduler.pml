@@ -6,7 +6,7 @@
  *   FLAW    weir's rules, or what is left out of them
  *
  * Any callback may block for ever. So wherever the model ends, each loop that isn't blocked must have handled all its events.
- * Time is left out: alarm_fd may fire whenever it is set, also once too early, a stopped alarm may leave it set, and a thread may leave whenever another is idle. A timer is a message here,
+ * Time is left out: alarm_fd may fire whenever it is set, also too early, a stopped alarm may leave it set, and a thread may leave whenever another is idle. A timer is a message here,
  * and the mailbox of io_uv_loop.c is one flag. */
 
 #define NONE          0
@@ -26,7 +26,7 @@
 
 /* under the lock */
 byte state[LOOPS], n_idle, n_spare = LOOPS - 1;
-bool has_socket_events[LOOPS], has_used_up_watch[LOOPS], is_wake_sent, is_alarm_set, has_fired_early;
+bool has_socket_events[LOOPS], has_used_up_watch[LOOPS], is_wake_sent, is_alarm_set;
 chan ready = [LOOPS] of { byte };
 
 /* in the kernel */
@@ -88,7 +88,7 @@ spare:
     atomic { alarm_fd -> alarm_fd = false };
     if
     :: atomic { !is_alarm_set && FLAW != ALWAYS_JOINS -> goto spare }
-    :: atomic { is_alarm_set && !has_fired_early -> has_fired_early = true; alarm_fd = FLAW != EARLY_IGNORED; goto spare }
+    :: atomic { is_alarm_set && FLAW == EARLY_IGNORED -> goto spare } /* With weir's rules, firing too early changes nothing. */
     :: atomic { is_alarm_set || FLAW == ALWAYS_JOINS -> n_spare--; is_alarm_set = true; alarm_fd = FLAW != ONE_JOINS; goto work }
     fi;
 

@@ -1,12 +1,14 @@
 """How many system calls three brokers make together for one request, with three replicas and the serving loops of a server with 32 cores.
 
-The count depends on the machine in two ways. Messages that arrive together share a wake-up, so the brokers run on one core, where they take
-turns in the same order on any machine. And heartbeats, or threads that join because the machine has stalled the first one, add calls at any
-time. So a test waits for one short round that keeps the bound. With the calls of release 0.4.0, no round comes near it."""
+The count depends on the machine in three ways. A slower machine makes more calls for timers, so those have a test of their own. Messages
+that arrive together share a wake-up, so the brokers run on one core, where they take turns in the same order on any machine. And
+heartbeats, or threads that join because the machine has stalled the first one, add calls at any time. So a test waits for one short round
+that keeps the bound. With the calls of release 0.4.0, no round comes near it."""
 import collections
 import itertools
 import os
 import struct
+import time
 
 import pytest
 
@@ -17,6 +19,7 @@ from harness.wait import until
 pytestmark = [pytest.mark.quiet, pytest.mark.no_sanitizer]
 
 TOPIC, LOOPS, REQUESTS_IN_ROUND = "t", 4, 20
+TIMER_CALLS = {"timerfd_settime", "clock_gettime"}
 ROW = struct.Struct("24sq")  # as in count_calls.c
 
 
@@ -49,14 +52,15 @@ def calls_so_far(cluster):
     return calls
 
 
-def check_cheapest_round(cluster, do_round, most, left_out=()):
+def check_cheapest_round(cluster, do_round, most, is_counted=lambda name: name not in TIMER_CALLS):
+    """Returns the calls for one request in that round."""
     rounds = []
 
     def is_cheap_enough():
         before = calls_so_far(cluster)
         do_round()
         calls = calls_so_far(cluster) - before
-        rounds.append(collections.Counter({name: count for name, count in calls.items() if name not in left_out}))
+        rounds.append(collections.Counter({name: count for name, count in calls.items() if is_counted(name)}))
         return rounds[-1].total() <= most * REQUESTS_IN_ROUND
 
     def cheapest():
@@ -64,7 +68,7 @@ def check_cheapest_round(cluster, do_round, most, left_out=()):
 
     until(f"a request takes at most {most} calls", is_cheap_enough, state=cheapest)
     print(f"round {len(rounds)}: {sum(cheapest().values()):.1f} calls", cheapest())
-    assert cheapest()["pwritev"] >= 3, "the calls of all replicas are counted"
+    return cheapest()
 
 
 def acknowledged_offset(response):
@@ -73,10 +77,10 @@ def acknowledged_offset(response):
     return offset
 
 
-def test_a_single_record_takes_at_most_32_calls(cluster):
+def test_a_single_record_takes_at_most_30_calls(cluster):
     """One record at a time, with a consumer that waits for it. The six messages to brokers take a receive each, and the six from brokers a
     send. Three replicas write the record, and the leader reads it for two followers and the consumer. That makes 18 calls. Each message may
-    wake a broker, which takes two calls of epoll: 30. The remaining two are for the scheduler's timers."""
+    wake a broker, which takes two calls of epoll: 30. The target of 32 leaves two calls for timers."""
     def do_round():
         nonlocal offset
         for _ in range(REQUESTS_IN_ROUND):
@@ -88,13 +92,12 @@ def test_a_single_record_takes_at_most_32_calls(cluster):
     request = wire.produce(TOPIC, wire.batch(record))
     with wire.Connection(cluster.node(1).bootstrap) as producer, wire.Connection(cluster.node(1).bootstrap) as consumer:
         offset = acknowledged_offset(producer.exchange(request)) + 1
-        check_cheapest_round(cluster, do_round, 32)
+        assert check_cheapest_round(cluster, do_round, 30)["pwritev"] >= 3, "the calls of all replicas are counted"
 
 
 def test_a_batch_of_16_kb_takes_at_most_20_calls(cluster):
     """Five requests at a time, as a producer at full speed sends them, for partitions of all loops. A batch that travels alone takes 15 calls
-    for its messages and files, and up to 10 of epoll. So the bound holds only if the batches share wake-ups or fetches. The calls that follow the
-    clock are left out: five batches take about as long as the scheduler's alarm runs, so a slower machine makes more of them."""
+    for its messages and files, and up to 10 of epoll. So the bound holds only if the batches share wake-ups or fetches."""
     def do_round():
         for _ in range(REQUESTS_IN_ROUND // in_flight):
             producer.send(b"".join(itertools.islice(requests, in_flight)))
@@ -105,4 +108,17 @@ def test_a_batch_of_16_kb_takes_at_most_20_calls(cluster):
     batch = wire.batch(b"".join(wire.record(i, b"x" * 1024) for i in range(15)), count=15)
     requests = itertools.cycle([wire.produce(TOPIC, batch, partition=i) for i in range(2 * LOOPS)])
     with wire.Connection(cluster.node(1).bootstrap) as producer:
-        check_cheapest_round(cluster, do_round, 20, left_out=("timerfd_settime", "clock_gettime"))
+        assert check_cheapest_round(cluster, do_round, 20)["pwritev"] >= 3, "the calls of all replicas are counted"
+
+
+def test_wake_ups_in_quick_succession_share_the_calls_for_timers(cluster):
+    """A broker responds to ApiVersions in microseconds on any machine. Setting and stopping the scheduler's alarm would take two calls for
+    each request. An alarm that stays set takes one call in a millisecond. While a second thread is idle, no alarm is needed at all. But then
+    each request takes an epoll_ctl, which is counted so that such a round can't pass the test."""
+    def do_round():
+        for _ in range(REQUESTS_IN_ROUND):
+            client.exchange(wire.request(wire.API_VERSIONS, 0, b""))
+            time.sleep(0.0002)  # lets the broker become idle
+
+    with wire.Connection(cluster.node(1).bootstrap) as client:
+        check_cheapest_round(cluster, do_round, 0.75, lambda name: name in TIMER_CALLS or name == "epoll_ctl")

@@ -6,8 +6,9 @@
  *   FLAW    weir's rules, or what is left out of them
  *
  * Any callback may block for ever. So wherever the model ends, each loop that isn't blocked must have handled all its events.
- * Time is left out: alarm_fd may fire whenever it is set, also too early, a stopped alarm may leave it set, and a thread may leave whenever another is idle. A timer is a message here,
- * and the mailbox of io_uv_loop.c is one flag. */
+ * Time is left out: alarm_fd may fire whenever it is set, also too early, and a thread may leave whenever another is idle. A timer is a
+ * message here, and the mailbox of io_uv_loop.c is one flag. Two wake-ups in vain are left out too, because they multiply the states: by an
+ * alarm_fd that a stopped alarm has left set, and by a write to wake_fd that the other epoll has already reported. */
 
 #define NONE          0
 #define NO_ALARM      1 /* spare threads never join */
@@ -30,15 +31,14 @@ bool has_socket_events[LOOPS], has_used_up_watch[LOOPS], is_wake_sent, is_alarm_
 chan ready = [LOOPS] of { byte };
 
 /* in the kernel */
-bool wake_fd[2]; /* an edge in shared_fd, and one in alone_fd */
-bool alarm_fd, has_bytes[LOOPS], is_unwatched[LOOPS];
+bool wake_fd, alarm_fd, has_bytes[LOOPS], is_unwatched[LOOPS];
 
 /* of the loops */
 bool has_mail[LOOPS], is_blocked[LOOPS];
 byte threads_in[LOOPS], events_left = EVENTS;
 
 #define is_reported(i) (i < LOOPS && has_bytes[i % LOOPS] && (is_alone || !is_unwatched[i % LOOPS]))
-#define any_event (wake_fd[is_alone] || is_reported(0) || is_reported(1) || is_reported(2))
+#define any_event (wake_fd || is_reported(0) || is_reported(1) || is_reported(2))
 
 inline make_ready(x) {
     if
@@ -54,13 +54,12 @@ inline unlock() {
     is_wake_sent = is_wake_sent || needs_wake;
     if
     :: is_alarm_set != (n_idle == 0 && n_spare > 0) -> is_alarm_set = !is_alarm_set; alarm_fd = is_alarm_set && FLAW != NO_ALARM
-    :: is_alarm_set && n_idle > 0 -> is_alarm_set = false
     :: else
     fi
 }
 
 inline send_wake() {
-    d_step { wake_fd[0] = wake_fd[0] || needs_wake; wake_fd[1] = wake_fd[1] || needs_wake; needs_wake = false }
+    d_step { wake_fd = wake_fd || needs_wake; needs_wake = false }
 }
 
 inline choose(x) {
@@ -130,7 +129,7 @@ work:
        send_wake();
        d_step { !is_idle || any_event ->
                 assert(!(is_idle && is_alone) || n_spare == LOOPS - 1); /* rule 5 */
-                got_wake = wake_fd[is_alone]; wake_fd[is_alone] = false;
+                got_wake = wake_fd; wake_fd = false;
                 for (i : 0 .. LOOPS - 1) { got[i] = is_reported(i); is_unwatched[i] = is_unwatched[i] || got[i] && !is_alone };
                 i = 0 };
        d_step {

@@ -67,7 +67,7 @@ PARTS = {
     "arm64": Part(MEANWHILE, 30, "opt", ["requirements"], 2, ["tests/toolchain/test_arm64.py"]),  # this part and the next two build for themselves
     "macos": Part(MEANWHILE, 15, "opt", ["requirements"], 0, ["tests/toolchain/test_macos.py"]),
     "clang": Part(MEANWHILE, 5, "opt", ["requirements"], 0, ["tests/toolchain/test_clang.py"]),
-    "model": Part(MEANWHILE, 5, "opt", ["requirements"], 0, ["tests/model"]),
+    "model": Part(MEANWHILE, 12, "opt", ["requirements"], 0, ["tests/model"]),
 
     "round_trip": Part(ALONE, 50, "opt", ["integration-build"], 0, [ROUND_TRIP, "-m", "soak"]),
     "sweep": Part(ALONE, 20, "opt", ["integration-build"], 0, ["tests", "-m", "soak and quiet", "--ignore=tests/migration"]),

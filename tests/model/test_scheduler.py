@@ -10,6 +10,7 @@ pytestmark = [pytest.mark.soak, pytest.mark.needs("spin", "cc")]
 MODEL = Path(__file__).with_name("scheduler.pml")
 
 
+@pytest.mark.timeout(2400)  # three loops have 70 million states, which take 3.3 GB
 @pytest.mark.parametrize("parameters", ["LOOPS=2 EVENTS=5", "LOOPS=3 EVENTS=3"])
 def test_each_loop_that_is_not_blocked_handles_its_events(tmp_path, parameters):
     """In every order of events, and whichever callbacks block for ever. No loop runs on two threads at once."""

@@ -121,4 +121,4 @@ def test_wake_ups_in_quick_succession_share_the_calls_for_timers(cluster):
             time.sleep(0.0002)  # lets the broker become idle
 
     with wire.Connection(cluster.node(1).bootstrap) as client:
-        check_cheapest_round(cluster, do_round, 0.75, lambda name: name in TIMER_CALLS or name == "epoll_ctl")
+        check_cheapest_round(cluster, do_round, 0.9, lambda name: name in TIMER_CALLS or name == "epoll_ctl")

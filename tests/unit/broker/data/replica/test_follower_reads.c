@@ -254,3 +254,26 @@ TEST(follower_reads, a_removed_follower_sends_its_consumers_back)
     CHECK_EQ(out->preferred_read_replica, LEADER_ID);
     three_nodes_drop(&w.nodes);
 }
+
+static const struct {
+    const char *setting;
+    int32_t replica;
+} OLD_FOLLOWERS[] = {
+    {NULL, -1}, {"replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector", NEAR_ID}};
+
+/* A follower that runs Kafka or weir 0.4.0 would keep its consumers when it lags. It gets consumers only with Kafka's own setting. */
+TEST_EACH(follower_reads, an_older_follower_needs_the_selector, OLD_FOLLOWERS)
+{
+    struct world w;
+
+    world_init(&w, row->setting);
+    const struct image *image = control_image(w.nodes.v[LEADER]->node->control);
+    struct FetchRequest *in =
+        WIRE_BUILD(&w.nodes.requests[LEADER], Fetch, .topic_id = w.topic, .offset = 1, .follower = NEAR_ID,
+                   .follower_epoch = image_broker(image, NEAR_ID)->reg.epoch);
+
+    in->topics.v[0].partitions.v[0].log_start_offset = 0;
+    (void)three_nodes_request(&w.nodes, LEADER, in);
+    CHECK_EQ(fetch_in_rack(&w, LEADER, 0, "b")->preferred_read_replica, row->replica);
+    three_nodes_drop(&w.nodes);
+}

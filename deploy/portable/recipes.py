@@ -29,7 +29,8 @@ def zlib(b):
 
 
 def zstd(b):
-    b.compile("zstd", "lib/common/*.c lib/compress/*.c lib/decompress/*.[cS]", "-DXXH_NAMESPACE=ZSTD_")
+    # With the loops that clang unrolls at -O2, decompressing takes a quarter more time on amd64.
+    b.compile("zstd", "lib/common/*.c lib/compress/*.c lib/decompress/*.[cS]", "-fno-unroll-loops", "-DXXH_NAMESPACE=ZSTD_")
     b.install("include", "lib/zstd.h", "lib/zstd_errors.h")
     b.describe("libzstd", "-lzstd")
 

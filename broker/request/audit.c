@@ -12,6 +12,8 @@
  * 4. The controller logs a forwarded change too, because any holder of CLUSTER_ACTION can send an Envelope.
  *    The user inside is only what the sender claims, so a line for the Envelope names the sender first. */
 #include "broker/request/audit.h"
+#include "base/crypto/authorities.h"
+#include "base/text/text.h"
 #include "broker/request/internal.h"
 #include "broker/request/refusal_events.h"
 #include "proto/field.h"
@@ -405,9 +407,25 @@ bool audit_offset_reset(const struct request *r)
     return true;
 }
 
+/* A client chooses its own client id. With secure=true, the login tells more: brokers have a user of their own.
+ * Otherwise each broker may log in as another user, whom this node doesn't know. */
+bool audit_sender_is_broker(const struct request *r)
+{
+    const struct conn *c = r->conn;
+
+    if (!c)
+        return true;
+
+    const bool has_login = slice_starts_with(SLICE(c->net_listener->config->protocol), "SASL");
+
+    if (has_login && config_bool(r->net->node->config, C_secure))
+        return slice_is(c->authentication.name, SECURED_NODE) && c->has_broker_client_id;
+    return c->has_broker_client_id;
+}
+
 bool audit_forced_markers(const struct request *r)
 {
-    return !r->conn || r->conn->has_broker_client_id || admit_and_log(r);
+    return audit_sender_is_broker(r) || admit_and_log(r);
 }
 
 /* ---- A long list of changes ---- */

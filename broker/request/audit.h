@@ -15,6 +15,8 @@ void audit_request(const struct request *r);
  * refused for now, because its user has too many audit lines that aren't written yet. */
 bool audit_offset_reset(const struct request *r);
 bool audit_forced_markers(const struct request *r);
+/* Returns true if the request seems to be a broker's, and not an administrator's. */
+bool audit_sender_is_broker(const struct request *r);
 /* Like audit_request(), for a request whose only field is a list, which may be long. Logs the list in steps,
  * between which the loop serves other connections, and then calls done(). */
 void audit_list_request(struct request *r, void (*done)(struct request *r));

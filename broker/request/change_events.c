@@ -1,6 +1,7 @@
 #include "broker/request/change_events.h"
 #include "base/text/text.h"
 #include "broker/events/events.h"
+#include "broker/request/audit.h"
 #include "broker/request/internal.h"
 #include "proto/schema/AlterShareGroupOffsets.h"
 #include "proto/schema/DeleteGroups.h"
@@ -97,7 +98,7 @@ static void tell_ended_transactions(struct change *c, const struct WriteTxnMarke
 {
     bool commits = false;
 
-    if (!c->request->conn || c->request->conn->has_broker_client_id)
+    if (audit_sender_is_broker(c->request))
         return;
     each (marker, in->markers)
         commits |= marker->transaction_result;

@@ -100,6 +100,16 @@ def test_only_super_users_log_in_on_the_controller_port(tmp_path):
     node.stop()
 
 
+def test_a_brokers_client_id_hides_no_abort_from_the_audit_log(tmp_path):
+    node = Node(tmp_path, flags=["--secure"]).start()
+    disguised = tmp_path / "disguised.properties"
+    disguised.write_text((node.data / "client.properties").read_text() + "client.id=broker-1\n")
+    node.weir("topics --create --topic t", *as_admin(node))
+    node.weir("transactions abort --topic t --partition 0 --producer-id 7 --producer-epoch 0 --coordinator-epoch 0", "-c", disguised)
+    node.wait_for_output("request: User:admin from 127.0.0.1: WriteTxnMarkers")
+    node.stop()
+
+
 def test_a_controller_describes_the_cluster_only_to_a_user_who_may_alter_it(tmp_path):
     node = Node(tmp_path, ["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
                            "allow.everyone.if.no.acl.found=true"])

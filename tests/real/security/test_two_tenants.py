@@ -254,7 +254,7 @@ def test_each_port_logs_a_wrong_password_with_the_user_and_the_address(t):
     for process, port, path in ((t.server, t.server.port, "/info"), (t.node, t.registry_port, "/subjects"), (t.node, t.metrics_port, "/metrics")):
         x = t.http(port, "bob", "GET", path, password="guess")
         assert x.status == 401
-        until("the failure is logged", lambda p=process, x=x: re.search(rf"{x.address}\b.* user bob could not log in", p.output()))
+        until("the failure is logged", lambda p=process, x=x: re.search(rf"\[audit\] {x.address}\b.* user bob could not log in", p.output()))
     x = t.http(t.server.port, "mistyped-password", "GET", "/info")
     t.server.wait_for_output(x.address + ": ")
     assert "mistyped" not in t.server.output()

@@ -7,6 +7,7 @@
 #include "proto/schema/Metadata.h"
 
 enum { REFUSAL_MS = 500 };
+enum { CHOSEN_BROKER_MS = 2000 }; /* After this time, a login turns from the chosen broker to all brokers. */
 enum { GATE_CONNS = 512 }; /* The port's other connections are for the requests that wait for a worker. */
 
 static const enum sasl_mechanism mechanisms[] = {SASL_SCRAM_SHA_512, SASL_SCRAM_SHA_256, SASL_PLAIN};
@@ -15,6 +16,7 @@ struct sql_logins {
     struct client_options own;
     int n_mechanisms;
     struct login_gate gate;
+    char *chosen_broker; /* NULL if there is none */
 };
 
 struct login {
@@ -26,7 +28,9 @@ struct login {
      * login the next time. */
     struct cached_login cached;
     int tries;
-    bool is_refused; /* A broker has refused the last try, as opposed to not responding. */
+    bool is_refused;          /* A broker has refused the last try, as opposed to not responding. */
+    bool has_given_up_chosen; /* The chosen broker has failed this login, which now asks all brokers. */
+    bool asks_chosen;         /* The current try asks only the chosen broker. */
     struct client *client;
     struct client_call call;
     struct timer refusal;
@@ -63,7 +67,8 @@ static void refuse_login(struct timer *timer)
 
 static void try_mechanism(struct login *l);
 
-/* Ends one try: accepts the login, tries the next mechanism, or sends the refusal after its delay. */
+/* Ends one try: accepts the login, tries other brokers or the next mechanism, or sends the refusal after its
+ * delay. */
 static void on_client_closed(void *login)
 {
     struct login *l = login;
@@ -72,6 +77,10 @@ static void on_client_closed(void *login)
         l->cached.expires = loop_now(l->all->own.net) + SQL_LOGIN_CACHE_MS * NS_PER_MS;
         login_cache_add(&l->all->gate.cache, &l->cached);
         accept_login(l);
+    } else if (l->asks_chosen && !l->is_refused) {
+        l->has_given_up_chosen = true;
+        sql_logins_choose_broker(l->all, NULL);
+        try_mechanism(l);
     } else if (l->is_refused && ++l->tries < l->all->n_mechanisms) {
         l->cached.hint = (l->cached.hint + 1) % l->all->n_mechanisms;
         try_mechanism(l);
@@ -97,10 +106,15 @@ static void try_mechanism(struct login *l)
     struct MetadataRequest *in = proto_new(&MetadataRequest_type, a, 1);
     struct client_options options = l->all->own;
 
+    l->asks_chosen = l->all->chosen_broker && !l->has_given_up_chosen;
+    if (l->asks_chosen) {
+        options.bootstrap = l->all->chosen_broker;
+        options.timeout_ns = CHOSEN_BROKER_MS * NS_PER_MS;
+    }
     options.ready = NULL;
     options.security = client_security_for_user(options.security, mechanisms[l->cached.hint], l->given.user,
                                                 l->given.password);
-    ASSERT(client_new(&options, &l->client) == E_OK); /* the server's own client has the same addresses */
+    ASSERT(client_new(&options, &l->client) == E_OK); /* The addresses have been parsed before. */
     client_security_unref(options.security);
     in->topics.n = 0;
     client_call_init(&l->call, API_Metadata, client_any(), in, a);
@@ -150,6 +164,17 @@ struct sql_logins *sql_logins_new(const struct client_options *own)
     return all;
 }
 
+void sql_logins_choose_broker(struct sql_logins *all, const char *address)
+{
+    struct heap *heap = io_heap(all->own.io);
+    struct slice host;
+    uint16_t port;
+    const bool is_usable = address && client_parse_address(SLICE(address), &host, &port);
+
+    heap_free(heap, all->chosen_broker);
+    all->chosen_broker = is_usable ? heap_str(heap, SLICE(address)) : NULL;
+}
+
 void sql_logins_stop(struct sql_logins *all)
 {
     login_gate_stop(&all->gate);
@@ -158,5 +183,6 @@ void sql_logins_stop(struct sql_logins *all)
 void sql_logins_drop(struct sql_logins *all)
 {
     login_gate_drop(&all->gate);
+    heap_free(io_heap(all->own.io), all->chosen_broker);
     heap_free(io_heap(all->own.io), all);
 }

@@ -38,6 +38,7 @@ struct server {
     struct properties tls_settings; /* as in the file, with references such as ${dir:…} */
     struct config_world tls_world;
     uint8_t tls_digest[DIGEST_MAX]; /* of all that tls_settings names, as it was last read */
+    char rules_broker[272];         /* the address of the broker that was last asked for the ACLs */
     struct http *http;
     enum err listen_err;
     struct msg msg;
@@ -109,6 +110,13 @@ static bool read_settings(struct tool *t, int32_t broker, struct sql_access_rule
     return true;
 }
 
+static void note_rules_broker(struct server *s, const struct MetadataResponse *cluster)
+{
+    each (broker, cluster->brokers)
+        if (broker->node_id == cluster->controller_id)
+            snprintf(s->rules_broker, sizeof(s->rules_broker), "[%.*s]:%d", STR(broker->host), broker->port);
+}
+
 /* Reads the cluster's ACLs and the settings that go with them. rules->acls is NULL if the cluster has no
  * authorizer. The requests go to the broker that the cluster names for admin requests, which is alive and has
  * current metadata. */
@@ -125,6 +133,7 @@ static bool read_rules(struct server *s, struct sql_access_rules *rules, struct 
     s->routes.reaches_cluster = cluster != NULL;
     if (!cluster)
         return false;
+    note_rules_broker(s, cluster);
     rules->acls = send_request(t, client_node(cluster->controller_id), API_DescribeAcls, &all, e);
     if (!rules->acls)
         return false;
@@ -171,6 +180,8 @@ static bool check_creator(void *server, const struct sql_definition *d, struct s
 }
 
 static void renew_certificates(struct server *s);
+static void run_on_loop(struct server *s, msg_fn run);
+static void choose_login_broker(struct msg *msg);
 
 /* The main thread's work until the server stops: keeps the ACLs and certificates up to date, and frees idle producers and
  * memory. If reading the ACLs takes long, they are read less often, so that this takes about a tenth of the
@@ -196,6 +207,8 @@ static void watch_cluster(struct server *s, const struct sql_service *service)
 
         const bool ok = update_rights(s, &e);
 
+        if (ok)
+            run_on_loop(s, choose_login_broker);
         if (strcmp(e.message, logged.message) != 0)
             s->options->log(NULL, ok ? "the cluster and its ACLs are in order again" : e.message);
         logged = e;
@@ -208,6 +221,16 @@ static void watch_cluster(struct server *s, const struct sql_service *service)
 static void wake_main_thread(struct msg *msg)
 {
     system_semaphore_post(&container_of(msg, struct server, msg)->loop_done);
+}
+
+/* The broker that has just sent the ACLs is alive, and knows the current passwords too. */
+static void choose_login_broker(struct msg *msg)
+{
+    struct server *s = container_of(msg, struct server, msg);
+
+    if (s->routes.logins)
+        sql_logins_choose_broker(s->routes.logins, s->rules_broker);
+    wake_main_thread(msg);
 }
 
 static void start_listening(struct msg *msg)
@@ -388,6 +411,7 @@ static void serve(struct server *s)
     s->http = http_new(t->io, t->net, &http);
     http_set_tls(s->http, s->tls);
     system_semaphore_init(&s->loop_done);
+    run_on_loop(s, choose_login_broker);
     run_on_loop(s, start_listening);
     if (s->listen_err)
         tool_fail(t, "port %d of %s can't be used: %s; choose another with --port or --host", s->at.port,

@@ -21,6 +21,8 @@ void system_read_boot_id(char id[SYSTEM_BOOT_ID_MAX]);
 /* ---- descriptors ---- */
 
 int system_open_socket(int family, int type, bool is_nonblocking);
+/* Sets after how many seconds of silence TCP's keepalive sends its first probe. */
+void system_set_keepalive_idle(int fd, int seconds);
 bool system_open_socket_pair(int fds[2]);
 /* Opens a temporary file without a name. Other users can't read the file, and the file vanishes when it is
  * closed. */

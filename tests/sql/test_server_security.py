@@ -2,15 +2,19 @@
 import contextlib
 import json
 import re
+import socket
 import ssl
 import time
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from harness.certificates import Authority
 from harness.node import Node
 from harness.wait import until
+from real.security.two_tenants import PLAIN
+from real.sweep_world import new_cluster
 from schemas.connections import Client
 from sql.rest import Caller, Server, insert
 
@@ -86,6 +90,33 @@ def test_a_wrong_password_is_refused_slowly_and_like_an_unknown_user(s):
     assert wrong == unknown and wrong.code == 40100 and time.monotonic() - began >= 1
 
 
+def test_a_silent_bootstrap_server_delays_no_refusal(s, tmp_path):
+    """A client that asked all bootstrap servers would wait 1.5 s for the silent one, with each of three mechanisms."""
+    def seconds_of_refusal():
+        began = time.monotonic()
+        assert Caller(server, "--user", "bob:wrong").call("/info").status == 401
+        return time.monotonic() - began
+
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        brokers = SimpleNamespace(bootstrap=f"{s.node.bootstrap},127.0.0.1:{silent.getsockname()[1]}")
+        server = Server(tmp_path, brokers, *s.login("sql"), "--service-id", "silent")
+        assert 0.5 <= min(seconds_of_refusal() for _ in range(2)) < 4.5
+        server.stop()
+
+
+@pytest.mark.soak
+def test_passwords_are_checked_whichever_broker_hangs(tmp_path):
+    cluster = new_cluster(tmp_path, 3).start()
+    (tmp_path / "admin").write_text(f"security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config={PLAIN.format('admin')};")
+    server = Server(tmp_path / "server", cluster, "-c", tmp_path / "admin")
+    for node in cluster.nodes:
+        node.pause()
+        assert Caller(server, "--user", "admin:wrong").call("/info").status == 401
+        node.resume()
+    server.stop()
+    cluster.stop()
+
+
 def test_wrong_passwords_keep_no_other_caller_of_their_address_out(s):
     """The 40 guesses take 20 s, and Bob is served before most of them."""
     guesses = [Client(s.server.url, f"nobody:{i}", ca=s.authority.file).send("GET", "/info") for i in range(40)]
@@ -118,6 +149,7 @@ def test_a_renewed_certificate_needs_no_restart(s, tmp_path, settings):
     connection = old.connect()
     Path(second.issue("sql")).rename(file)
     server.wait_for_output("use the changed certificates")
+    assert re.search(r"^20\d\d-\S+Z weir: new connections use", server.output(), re.MULTILINE)
     assert Caller(server, "--cacert", second.file, "--user", "bob:secret:bob").call("/info", None, "--http2").status == 200
     assert old.send("GET", "/info", on=connection).getresponse().status == 200
     server.stop()

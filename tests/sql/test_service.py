@@ -2,14 +2,18 @@
 import collections
 import json
 import random
+import re
 import shutil
 import time
+from types import SimpleNamespace
 
 import pytest
 from confluent_kafka import OFFSET_BEGINNING, TopicPartition
 
 from harness import clients
 from harness.cluster import Cluster
+from harness.network import Network
+from harness.process import run
 from harness.wait import until
 from sql.rest import Server
 from sql.support import sql_status
@@ -41,8 +45,12 @@ class Site:
         self.servers = [Server(directory / f"server-{i}", brokers, *(["--file", file] if file else [])) for i in range(3)]
         self.wait_until_shared()
         self.consumer = clients.consumer(brokers, {"enable.partition.eof": False})
-        self.consumer.assign([TopicPartition(topic, i, OFFSET_BEGINNING) for topic in ("COPY", *TABLES) for i in range(PARTITIONS)])
+        self.read_from_the_beginning()
         self.check_results()
+
+    def read_from_the_beginning(self):
+        self.copied = []
+        self.consumer.assign([TopicPartition(topic, i, OFFSET_BEGINNING) for topic in ("COPY", *TABLES) for i in range(PARTITIONS)])
 
     def wait_until_shared(self):
         def busy_ports():
@@ -109,6 +117,26 @@ def test_queries_of_a_killed_server_continue_exactly(node, tmp_path):
     site.stop()
 
 
+def test_the_server_probes_its_idle_connections(node, tmp_path):
+    """Otherwise each client of a query would find out only by its own next request that a broker's machine has vanished."""
+    def has_early_probe():
+        sockets = run("ss", "-Htnop", "dport", "=", node.port).stdout
+        return re.search(rf"pid={server.pid},.*timer:\(keepalive,([0-4](\.\d+)?sec|[\d.]+ms)", sockets)
+
+    server = Server(tmp_path / "server", node)
+    until("a connection is to be probed within 5 s", has_early_probe, seconds=30)
+    server.stop()
+
+
+def test_a_short_transaction_timeout_needs_no_other_setting(node, tmp_path):
+    """librdkafka refuses a producer whose socket.timeout.ms is longer than its transaction.timeout.ms."""
+    clients.create_topic(node, "clicks", PARTITIONS, 1)
+    node.weir("sql", QUERIES)
+    server = Server(tmp_path / "server", node, "--command-property", "transaction.timeout.ms=20000")
+    until("all queries run", lambda: [q["state"] for q in sql_status(node)] == ["RUNNING"] * 3, state=server.output)
+    server.stop()
+
+
 def test_servers_share_the_queries_of_a_file(node, tmp_path):
     (tmp_path / "site.sql").write_text(QUERIES)
     site = Site(node, tmp_path, keys=100, file=tmp_path / "site.sql")
@@ -116,6 +144,26 @@ def test_servers_share_the_queries_of_a_file(node, tmp_path):
     site.click_until_processed()
     site.stop()
     assert [q["state"] for q in sql_status(node)] == ["WAITING"] * 3
+
+
+@pytest.mark.soak
+@pytest.mark.root
+def test_queries_continue_within_a_minute_after_a_brokers_machine_has_vanished(tmp_path):
+    cluster = Cluster(tmp_path / "cluster", settings=["default.replication.factor=3"])
+    network = Network(cluster)
+    site = Site(cluster.start(), tmp_path, keys=100, replicas=3)
+    vanished, *others = cluster.nodes
+    with network.unplugged(vanished):
+        began, live = time.monotonic(), SimpleNamespace(bootstrap=",".join(node.bootstrap for node in others))
+        impatient = {"socket.timeout.ms": 2000, "socket.connection.setup.timeout.ms": 1000}
+        site.producer = clients.producer(live, {"enable.idempotence": True, **impatient})
+        site.consumer = clients.consumer(live, {"enable.partition.eof": False, **impatient})
+        site.read_from_the_beginning()
+        site.click(site.keys)
+        site.check_results()
+        assert time.monotonic() - began < 60
+    site.stop()
+    cluster.stop()
 
 
 @pytest.mark.soak

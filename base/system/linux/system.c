@@ -4,6 +4,8 @@
 #include <dirent.h>
 #include <errno.h>
 #include <grp.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -35,6 +37,11 @@ void system_read_boot_id(char id[SYSTEM_BOOT_ID_MAX])
 int system_open_socket(int family, int type, bool is_nonblocking)
 {
     return socket(family, type | SOCK_CLOEXEC | (is_nonblocking ? SOCK_NONBLOCK : 0), 0);
+}
+
+void system_set_keepalive_idle(int fd, int seconds)
+{
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &seconds, sizeof(seconds));
 }
 
 bool system_open_socket_pair(int fds[2])

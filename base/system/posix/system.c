@@ -5,6 +5,8 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -83,6 +85,15 @@ int system_open_socket(int family, int type, bool is_nonblocking)
     if (fd >= 0 && is_nonblocking)
         (void)fcntl(fd, F_SETFL, O_NONBLOCK);
     return fd;
+}
+
+void system_set_keepalive_idle(int fd, int seconds)
+{
+#ifdef __APPLE__
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPALIVE, &seconds, sizeof(seconds));
+#else
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &seconds, sizeof(seconds));
+#endif
 }
 
 bool system_open_socket_pair(int fds[2])

@@ -66,6 +66,8 @@ const char *console_error_text(struct console *c, rd_kafka_resp_err_t err);
 /* Prints a line to stderr. Control characters are escaped, because the text may come from a broker. Any
  * thread may call this function. */
 void console_warn(const char *from, const char *text);
+/* For a server: from now on, each line of console_warn() begins with the time, as in a node's log. */
+void console_warn_with_time(void);
 /* Writes c->out. If the reader has closed the pipe, the command ends as after Ctrl-C, so that a consumer
  * leaves its group. */
 void console_flush(struct console *c);

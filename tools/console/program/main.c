@@ -6,6 +6,7 @@
 #include "base/text/text.h"
 #include "base/text/utf8.h"
 #include "base/time.h"
+#include "tools/cli/moment.h"
 #include "tools/cli/profile.h"
 #include "tools/cli/short_form.h"
 #include "tools/console/program/console.h"
@@ -15,6 +16,7 @@
 #include <locale.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdatomic.h>
 #include <sys/ioctl.h>
 #include <time.h>
 #include <unistd.h>
@@ -72,15 +74,26 @@ int64_t console_wall_ms(void)
     return (now.tv_sec * NS_PER_S + now.tv_nsec) / NS_PER_MS;
 }
 
+static atomic_bool warns_with_time;
+
+void console_warn_with_time(void)
+{
+    warns_with_time = true;
+}
+
 void console_warn(const char *from, const char *text)
 {
+    char now[MOMENT_TEXT_LEN + 1];
     struct heap *heap = heap_new(false);
     struct bytes safe;
 
     bytes_init(&safe, heap);
     utf8_escape(&safe, SLICE(text), "\t");
     bytes_add(&safe, "", 1);
-    fprintf(stderr, "%s: %s\n", from, (char *)safe.p);
+    if (warns_with_time)
+        fprintf(stderr, "%s %s: %s\n", moment_format(console_wall_ms(), now), from, (char *)safe.p);
+    else
+        fprintf(stderr, "%s: %s\n", from, (char *)safe.p);
     bytes_drop(&safe);
     heap_drop(heap);
 }

@@ -179,7 +179,7 @@ int console_sql(struct console *c)
         console_usage(c, "--flink can't be used with --server");
         return c->exit;
     }
-    if (!sql_choose_format(c, &command.shell.format) || !console_conf_begin(c) ||
+    if (!sql_choose_format(c, &command.shell.format) || !sql_conf_begin(c) ||
         !console_conf_end(c, "command-config", NULL, "command-property", NULL))
         return c->exit;
     if (flag_given(&c->flags, "server"))

@@ -7,11 +7,16 @@
 #include "metadata/topic_name.h"
 #include "sql/running/store.h"
 #include <errno.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <stdlib.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 enum { FIRST_ATTEMPT_MS = 400, BACK_OFF_MS = 50, TIMEOUT_MS = 30000 };
+/* An idle connection to a vanished machine ends after 15 s, well before a request of another client times out. */
+enum { KEEPALIVE_IDLE_S = 5, KEEPALIVE_INTERVAL_S = 2, KEEPALIVE_PROBES = 5 };
 
 /* ---- the client ---- */
 
@@ -20,6 +25,38 @@ void sql_conf_set(rd_kafka_conf_t *conf, const char *name, const char *value)
     char why[256];
 
     ASSERT(rd_kafka_conf_set(conf, name, value, why, sizeof(why)) == RD_KAFKA_CONF_OK);
+}
+
+/* Opens a socket for librdkafka, which sets no times for TCP's keepalive. A query has several clients. If their
+ * idle connections to a vanished machine stayed open, the query would wait for one timeout after the other. A
+ * slow broker is safe, because its kernel answers the probes. */
+static int open_socket(int family, int type, int protocol, void *opaque)
+{
+    const int fd = system_open_socket(family, type, false);
+    const int interval_s = KEEPALIVE_INTERVAL_S, probes = KEEPALIVE_PROBES;
+
+    if (fd < 0)
+        return fd;
+    system_set_keepalive_idle(fd, KEEPALIVE_IDLE_S);
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval_s, sizeof(interval_s));
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof(probes));
+    return fd;
+}
+
+/* A machine that vanishes closes no connection, so a request to that machine waits until these timeouts end.
+ * They are those of Java's clients, and so of ksqlDB. librdkafka's own are 60 s and 30 s. */
+bool sql_conf_begin(struct console *console)
+{
+    char why[256];
+
+    if (!console_conf_begin(console))
+        return false;
+    rd_kafka_conf_set_socket_cb(console->conf, open_socket);
+    sql_conf_set(console->conf, "socket.keepalive.enable", "true");
+    sql_conf_set(console->conf, "socket.timeout.ms", "30000");
+    /* librdkafka has this setting since 1.9. */
+    (void)rd_kafka_conf_set(console->conf, "socket.connection.setup.timeout.ms", "10000", why, sizeof(why));
+    return true;
 }
 
 struct sql_cluster *sql_cluster_open(struct console *console)

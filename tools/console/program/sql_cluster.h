@@ -5,6 +5,8 @@
 #include "sql/common/cluster.h"
 #include "tools/console/program/console.h"
 
+/* Like console_conf_begin(), with SQL's defaults for the settings that a user may change. */
+bool sql_conf_begin(struct console *console);
 /* Creates the SQL engine's handle of the cluster. Call it after console_conf_end(), in place of
  * console_create_client(). The function doesn't connect: the first call that needs a broker connects, and
  * fails with a retriable error if no broker responds. Returns NULL after console_fail(). */

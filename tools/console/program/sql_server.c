@@ -20,6 +20,7 @@ static int serve(struct console *c, const struct sql_server_options *options)
 {
     struct tool tool;
 
+    console_warn_with_time();
     console_tool_open(c, &tool, false);
     sql_server_run(&tool, options);
     const int code = tool.exit;
@@ -101,7 +102,7 @@ static int connect_and_serve(struct console *c, struct sql_server_options option
         console_usage(c, "%s", e.message);
         return c->exit;
     }
-    if (!console_conf_begin(c) || !console_conf_end(c, "command-config", NULL, "command-property", NULL))
+    if (!sql_conf_begin(c) || !console_conf_end(c, "command-config", NULL, "command-property", NULL))
         return c->exit;
     options.cluster = sql_cluster_open(c);
     if (!options.cluster)

@@ -12,6 +12,7 @@
 #include "base/text/text.h"
 #include "tools/console/program/sql_cluster.h"
 #include <pthread.h>
+#include <stdlib.h>
 
 enum { SLICE_MS = 500, ABORT_MS = 2000, TIMEOUT_MS = 30000, POLL_RECORDS = 1024 };
 enum { IDLE_MAX = 64, IDLE_MS = 120 * 1000 };
@@ -308,6 +309,26 @@ static void on_throttle(rd_kafka_t *producer, const char *broker, int32_t id, in
         sql_waits_add(w->cluster->waits, w->cluster->payer, wait_ms);
 }
 
+static int64_t get_number(const rd_kafka_conf_t *conf, const char *name)
+{
+    char text[24] = "";
+    size_t size = sizeof(text);
+
+    (void)rd_kafka_conf_get(conf, name, text, &size);
+    return atoll(text);
+}
+
+/* librdkafka refuses a producer whose requests may outlast its transactions, and a user may have shortened
+ * only transaction.timeout.ms. */
+static void limit_request_timeout(rd_kafka_conf_t *conf)
+{
+    char text[24];
+
+    snprintf(text, sizeof(text), "%" PRId64,
+             min(get_number(conf, "socket.timeout.ms"), get_number(conf, "transaction.timeout.ms")));
+    sql_conf_set(conf, "socket.timeout.ms", text);
+}
+
 static bool create_producer(struct sql_writer *w, int32_t batch_bytes, struct sql_error *e)
 {
     rd_kafka_conf_t *conf = sql_cluster_copy_payers_conf(w->cluster);
@@ -316,6 +337,8 @@ static bool create_producer(struct sql_writer *w, int32_t batch_bytes, struct sq
     snprintf(batch_size, sizeof(batch_size), "%d", batch_bytes);
     sql_conf_set(conf, "batch.size", batch_size);
     sql_conf_set(conf, "transactional.id", w->transactional_id);
+    if (w->transactional_id)
+        limit_request_timeout(conf);
     sql_conf_set(conf, "enable.idempotence", "true");
     sql_conf_set(conf, "acks", "all");
     sql_conf_set(conf, "partitioner", "murmur2_random");

@@ -106,7 +106,7 @@ def test_a_brokers_client_id_hides_no_abort_from_the_audit_log(tmp_path):
     disguised.write_text((node.data / "client.properties").read_text() + "client.id=broker-1\n")
     node.weir("topics --create --topic t", *as_admin(node))
     node.weir("transactions abort --topic t --partition 0 --producer-id 7 --producer-epoch 0 --coordinator-epoch 0", "-c", disguised)
-    node.wait_for_output("request: User:admin from 127.0.0.1: WriteTxnMarkers")
+    node.wait_until("the abort is logged", lambda: re.search(r"\[audit\] request: User:admin from \S+ WriteTxnMarkers", node.output()))
     node.stop()
 
 

@@ -208,7 +208,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}The quorum has only some of its voters (weir status names them)"
-          action: "Start the other controllers; if they don't join by themselves, add them with weir metadata-quorum add-controller. If they were removed on purpose, unregister them, and take them out of cluster.nodes or controller.quorum.voters on every node."
+          action: "If you have begun weir cluster replace, start the new machine, and run that command again. Otherwise start the other controllers; if they don't join by themselves, add them with weir metadata-quorum add-controller. If the quorum is to stay smaller, unregister them, and take them out of cluster.nodes or controller.quorum.voters on every node."
 
       - alert: WeirQuorumAtRisk
         expr: max by (job, cluster) (weir_finding{finding="QUORUM_AT_RISK"})
@@ -421,6 +421,14 @@ groups:
         annotations:
           summary: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $labels.instance }} refuses connections"
           action: "The node's log says which limit was reached; max.connections is at most half of the service's LimitNOFILE."
+
+      - alert: WeirLoopOverloaded
+        expr: weir_finding{finding="LOOP_OVERLOADED"}
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}A serving loop was nearly out of processor time on broker {{ $labels.instance }} in the last few minutes"
+          action: "If the machine has idle cores, raise num.serving.threads on all brokers, and otherwise add brokers; if weir_loop_cpu_seconds_total shows only one busy loop, spread its traffic over more partitions and connections."
 
       - alert: WeirRequestsWaitForMemory
         expr: weir_finding{finding="REQUEST_MEMORY"}

@@ -148,6 +148,10 @@ static void short_of_memory(struct world *w)
 {
     w->brokers[1].limits_reached = LIMIT_REQUEST_MEMORY;
 }
+static void loop_overloaded(struct world *w)
+{
+    w->brokers[1].limits_reached = LIMIT_SERVING_LOOP;
+}
 static void directory_full(struct world *w)
 {
     w->dirs[1].usable = 0;
@@ -459,6 +463,7 @@ static const struct {
     {throttled_move_delays_a_replica, VERDICT_WARNING, "a replica that isn't in sync",
      "the throttle of a move is set on broker 2"},
     {short_of_memory, VERDICT_WARNING, "had to wait for memory on broker 2", "queued.max.request.bytes"},
+    {loop_overloaded, VERDICT_WARNING, "out of processor time on broker 2", "num.serving.threads"},
     {directory_full, VERDICT_CRITICAL, "1 log directory is full: /d of broker 2", "add space"},
     {directory_hangs, VERDICT_CRITICAL, "1 log directory hangs: /d of broker 2", "kernel's log"},
     {leader_unreachable, VERDICT_WARNING, "can't fetch records: broker 2 from broker 1", "network"},
@@ -504,6 +509,7 @@ static const struct {
     {hostile_group_lags, VERDICT_WARNING, "group x; rm -r ~ falls",
      "`weir consumer-groups --describe --all-groups -b h:1`"},
     {voter_missing, VERDICT_WARNING, "only 2 of 3 voters (controller 1 and controller 2)", "add-controller"},
+    {voter_missing, VERDICT_WARNING, "only 2 of 3 voters", "if you have begun weir cluster replace"},
     {one_version_unknown, VERDICT_OK, NULL, NULL},
     {half_upgraded, VERDICT_WARNING, "runs weir 0.4.0 (nodes 1 and 3) and 0.3.0 (node 2)", "same version"},
     {drained_broker_down, VERDICT_WARNING, "broker 3 (h:0) is down",
@@ -631,7 +637,7 @@ static const struct {
      VERDICT_WARNING,
      "broker 3 (h:0) is down",
      {"if one more controller fails", "isn't in sync (topic t)"},
-     "if it runs"},
+     "weir cluster replace 3 --with NAME"},
     {spare_broker_down,
      VERDICT_CRITICAL,
      "broker 2 (h:0) is down",

@@ -124,7 +124,7 @@ def test_the_server_probes_its_idle_connections(node, tmp_path):
         return re.search(rf"pid={server.pid},.*timer:\(keepalive,([0-4](\.\d+)?sec|[\d.]+ms)", sockets)
 
     server = Server(tmp_path / "server", node)
-    until("a connection is to be probed within 5 s", has_early_probe, seconds=30)
+    until("a connection is to be probed within 5 s", has_early_probe)
     server.stop()
 
 

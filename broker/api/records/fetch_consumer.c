@@ -90,14 +90,14 @@ bool fetch_consumer_is_movable(const struct request *r)
 }
 
 /* Returns the rack that the consumer names, or else the rack of its address. */
-static struct slice find_rack(struct request *r)
+static struct slice find_rack(struct request *r, const struct fetch_reader *reader)
 {
     const struct FetchRequest *in = r->in;
     const struct config *config = r->net->config;
 
     if (config_list(config, C_client_rack_ranges).n == 0)
         return fetch_has_replica_selector(config) ? in->rack_id : SLICE("");
-    if (in->rack_id.len > 0 || !follows_redirects(r))
+    if (in->rack_id.len > 0 || !reader->follows_redirects)
         return in->rack_id;
     return arena_copy(&r->arena, config_client_rack(config, r->peer->ip));
 }
@@ -109,9 +109,10 @@ static void consumer_begin(struct request *r, struct fetch_reader *reader)
     reader->max_bytes = fetch_consumer_max_bytes(r, in->max_bytes);
     reader->reads_committed = in->isolation_level == 1;
     reader->may_read_followers = r->version >= FOLLOWERS_FROM;
+    reader->follows_redirects = reader->may_read_followers && follows_redirects(r);
     reader->files = request_held_files(r);
     reader->user = request_user_hash(r);
-    reader->rack = reader->may_read_followers ? find_rack(r) : SLICE("");
+    reader->rack = reader->may_read_followers ? find_rack(r, reader) : SLICE("");
     reader->peer = *r->peer;
 }
 
@@ -151,6 +152,19 @@ static bool redirect_to_follower(const struct fetch_read *read)
     read->part->nearest = follower == REDIRECT_UNDER_WAY ? -1 : follower;
     read->part->is_idle = false;
     read->found->is_urgent = true;
+    return true;
+}
+
+/* Returns true if this follower lags, and leaves the consumer to the leader. A consumer may have been
+ * redirected although this follower finds no rack for it: client.rack.ranges may have changed since, or the
+ * leader may see another address. So the consumer's library counts too. */
+static bool redirect_to_leader(const struct fetch_read *read)
+{
+    const bool may_have_been_redirected = read->reader->rack.len > 0 || read->reader->follows_redirects;
+
+    if (!may_have_been_redirected || partition_keeps_up_with_leader(read->partition))
+        return false;
+    read->part->nearest = partition_replication(read->partition)->leader;
     return true;
 }
 
@@ -227,7 +241,7 @@ static enum err consumer_read(const struct fetch_read *read)
     if (may_have_diverged(p))
         return E_NOT_LEADER_OR_FOLLOWER;
     if (partition_replication(p)->role == ROLE_FOLLOWER) {
-        if (read->reader->rack.len > 0 && !partition_keeps_up_with_leader(p))
+        if (redirect_to_leader(read))
             return E_NOT_LEADER_OR_FOLLOWER;
         partition_note_consumer(read->partition);
     }

@@ -98,6 +98,7 @@ struct fetch_reader {
     bool reports_consumers; /* true for a follower that fills in fetch_part.has_consumers */
     bool reads_committed;
     bool may_read_followers;  /* true if the consumer can read from a follower (KIP-392) */
+    bool follows_redirects;   /* true if the consumer's library is one that is redirected by its address */
     bool is_malformed;        /* true if max.bytes is negative, or if the isolation level is unknown */
     struct held_files *files; /* counts the files that a consumer's fetches keep open; NULL for a follower */
     uint64_t user;            /* The consumer's user, as a hash from request_user_hash(). */

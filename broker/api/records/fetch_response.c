@@ -114,8 +114,9 @@ struct response {
 static bool sends_back_to_leader(const struct response *x, const struct fetch_part *part)
 {
     const bool is_about_epoch = part->err == E_FENCED_LEADER_EPOCH || part->err == E_UNKNOWN_LEADER_EPOCH;
+    const bool may_have_been_redirected = x->reader->rack.len > 0 || part->nearest >= 0;
 
-    return x->reader->rack.len > 0 && !part->is_refused && !is_about_epoch;
+    return may_have_been_redirected && !part->is_refused && !is_about_epoch;
 }
 
 static void fill_error(struct response *x, const struct fetch_part *part,

@@ -207,6 +207,14 @@ static void check_sent_back(struct world *w, int64_t ms)
     CHECK_EQ(out->preferred_read_replica, LEADER_ID);
 }
 
+static void cut_off_follower(struct world *w)
+{
+    for (int other = LEADER_ID; other <= FAR_ID; other += 2) {
+        sim_partition(w->nodes.sim, NEAR_ID, other, true);
+        sim_partition(w->nodes.sim, other, NEAR_ID, true);
+    }
+}
+
 /* A follower that no other node reaches doesn't learn that it has left the ISR. It sends its consumers back all the same. */
 TEST(follower_reads, a_follower_that_is_cut_off_sends_its_consumers_back)
 {
@@ -214,10 +222,7 @@ TEST(follower_reads, a_follower_that_is_cut_off_sends_its_consumers_back)
 
     world_init(&w, NULL);
     wait_at_follower(&w);
-    for (int other = LEADER_ID; other <= FAR_ID; other += 2) {
-        sim_partition(w.nodes.sim, NEAR_ID, other, true);
-        sim_partition(w.nodes.sim, other, NEAR_ID, true);
-    }
+    cut_off_follower(&w);
     check_sent_back(&w, 4000);
     sim_heal(w.nodes.sim);
     three_nodes_run(&w.nodes, 10000);
@@ -238,6 +243,21 @@ TEST(follower_reads, a_follower_outside_the_isr_sends_its_consumers_back)
     check_sent_back(&w, 45000);
     CHECK_EQ(fetch_from(&w, LEADER, 1)->preferred_read_replica, -1);
     three_nodes_run(&w.nodes, 60000);
+    three_nodes_drop(&w.nodes);
+}
+
+/* A follower may find no rack for a consumer that was redirected: client.rack.ranges has changed since, or the follower sees another
+ * address than the leader does. That consumer is sent back too, because it may never ask the leader again by itself. */
+TEST(follower_reads, a_consumer_that_has_lost_its_rack_is_sent_back)
+{
+    struct world w;
+
+    world_init(&w, "client.rack.ranges=");
+    wait_at_follower(&w);
+    cut_off_follower(&w);
+    check_sent_back(&w, 4000);
+    sim_heal(w.nodes.sim);
+    three_nodes_run(&w.nodes, 10000);
     three_nodes_drop(&w.nodes);
 }
 

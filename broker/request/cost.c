@@ -176,6 +176,31 @@ void cost_add_records(const struct request *r, struct topic_row *topic, size_t b
         topic->read_ms = now_ms;
 }
 
+static void on_partition_changed(void *arg, const struct image_topic *topic,
+                                 const struct image_partition *before, const struct image_partition *after)
+{
+    struct net *net = arg;
+    const int32_t self = net->owner->node->id;
+    const bool had_replica = before && ids_has(partition_replicas(before), self);
+    const bool has_replica = after && ids_has(partition_replicas(after), self);
+    /* A new partition has had no readers, and an idle topic shouldn't take memory here. An undeleted partition
+     * begins with a higher leader epoch. */
+    const bool is_new = !before && after && after->leader_epoch == 0;
+
+    if (has_replica && !had_replica && !is_new)
+        net_counts_topic(&net->counts, net->owner->image, &topic->id)->read_ms = clock_ms(net);
+}
+
+/* One loop is enough, because the report takes the newest read of all loops. */
+void cost_note_new_replicas(struct net *net, const struct image *old)
+{
+    const struct serving_loop *serving = net->owner->serving;
+
+    if (serving && serving->index == 0)
+        image_diff(old, net->owner->image,
+                   &(struct image_diff){.partition = on_partition_changed, .arg = net});
+}
+
 /* ---- the report ---- */
 
 void cost_report_init(struct cost_report *report, struct arena *a, uint64_t seed)

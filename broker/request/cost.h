@@ -20,6 +20,10 @@ void cost_begin_fetch(struct request *r, int32_t follower, struct slice rack,
 /* Counts the records that the request has written to the topic, or has read from it. Call it for a read that
  * has found no records too, because the topic then has a reader. */
 void cost_add_records(const struct request *r, struct topic_row *topic, size_t bytes);
+/* Counts the arrival of a replica on this broker as a read of its topic. Until then, readers were served by
+ * brokers that may have gone since, or that knew the topic by another id, as before an undeletion. Call it on
+ * each loop for each new image. `old` is the loop's previous image. */
+void cost_note_new_replicas(struct net *net, const struct image *old);
 
 /* The sums over the loops of a broker. */
 struct cost_report {

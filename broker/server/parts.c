@@ -11,6 +11,7 @@
 #include "broker/data/replica/tier/uploader.h"
 #include "broker/events/events.h"
 #include "broker/peer/address_exchange.h"
+#include "broker/request/cost.h"
 #include "broker/server/server_internal.h"
 #include "broker/services/backup/cut.h"
 #include "broker/services/backup/owner.h"
@@ -68,6 +69,8 @@ static struct net *create_connections(struct net_loop *l)
 static void inform_connections(struct net *net, const struct published *old, const struct published *now)
 {
     net_on_new_image(net);
+    if (old)
+        cost_note_new_replicas(net, old->image);
 }
 
 static void drain_connections(struct net *net, struct msg *call)

@@ -94,6 +94,14 @@ static void fill_records(struct request *r, const struct share_part *part,
     request_use_quota(r, QUOTA_FETCH, (int64_t)len);
 }
 
+/* A member that finds no records is a reader all the same, so `weir cost` must not call its topic unread. */
+static void count_empty_read(struct request *r, const struct share_part *part)
+{
+    if (part->ticket.fetches && !part->ticket.fetch_err)
+        cost_add_records(r, net_counts_topic(net_counts(r->net->net), r->net->image, &part->item.id.topic_id),
+                         0);
+}
+
 static void fill_fetch_response(struct share_request *q)
 {
     struct request *r = q->r;
@@ -114,6 +122,8 @@ static void fill_fetch_response(struct share_request *q)
         /* A blocked loop may have delayed the response until the records were given to another member. */
         bool has_records = t->records.pieces.n > 0 && loop_now(r->net->loop) < t->locks_end;
 
+        if (!has_records)
+            count_empty_read(r, part);
         if (!has_records && !t->fetch_err && !t->is_new && !part->has_acks)
             continue;
         ADD_TO_TOPICS(out->responses, part->item.id, next);

@@ -184,6 +184,8 @@ def firing(prometheus, alert):
 
 def findings_everywhere(node):
     """Returns the texts of the findings that `weir status`, the status page and `weir ui` show."""
+    # For a moment, the page may still have the numbers that Prometheus has made the node collect while it was starting.
+    until("the page knows the cluster", lambda: "findings" in json.loads(http_get(node.metrics_port, "/status.json")))
     sources = (node.weir("status --json", code=None).stdout, http_get(node.metrics_port, "/status.json"), node.weir("status --overview").stdout)
     return [" | ".join(finding["what"] for finding in json.loads(text)["findings"]) for text in sources]
 

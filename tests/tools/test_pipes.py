@@ -119,7 +119,8 @@ def test_a_node_starts_with_settings_from_a_pipe(tmp_path):
 
 def test_ctrl_c_ends_the_wait_for_a_pipe(tmp_path):
     os.mkfifo(tmp_path / "settings")
-    command = Process(tmp_path, [WEIR, "topics", "-c", tmp_path / "settings"]).start()
+    # If a script runs the tests in the background, they inherit that SIGINT is ignored.
+    command = Process(tmp_path, ["env", "--default-signal=INT", WEIR, "topics", "-c", tmp_path / "settings"]).start()
     with open(tmp_path / "settings", "w"):  # returns when the command has opened the pipe
         command.popen.send_signal(signal.SIGINT)
         assert command.wait() == -signal.SIGINT

@@ -27,6 +27,11 @@ build/site-venv/bin/mkdocs: deploy/site/requirements.txt .python-version
 	python$$(cat .python-version) -m venv --clear build/site-venv
 	build/site-venv/bin/pip install --quiet --disable-pip-version-check --requirement $< || { rm -f $@; false; }
 
+front-picture: ## take the picture of the README and of the site's front page again, from three nodes on the ports of `weir lab start`
+	@$(INSTALL) $(BUILD_PACKAGES) python3-confluent-kafka python3-pytest chromium chromium-driver fonts-inter
+	@$(BUILD) all
+	tests/front_picture.py
+
 PREFIX ?= /usr/local
 # Not in bin, where these names could hide Kafka's own tools.
 SCRIPT_DIR = $(PREFIX)/lib/weir/bin
@@ -149,5 +154,5 @@ dist: ## a release in build/dist: all packages for Linux, the source, the chart,
 	@$(MAKE) --no-print-directory -f packages/targets.mk release-files PLATFORM='linux-amd64 linux-arm64'
 	@[ -z "$$(git status --porcelain)" ] || echo "warning: built from changes that aren't committed" >&2
 
-.PHONY: build-packages run demo docs site install uninstall build/licenses deb image portable portable-man-pages archive rpm linux-packages \
+.PHONY: build-packages run demo docs site front-picture install uninstall build/licenses deb image portable portable-man-pages archive rpm linux-packages \
 	debian-files source-files dist

@@ -21,14 +21,17 @@ theme:
   custom_dir: theme
   font: false
   favicon: icon.svg
-  icon:
-    logo: material/waves
-  features: [navigation.sections, navigation.footer, search.highlight]
+  logo: icon.svg
+  features: [content.code.copy, navigation.sections, navigation.footer, search.highlight]
   palette:
     - media: "(prefers-color-scheme: light)"
       scheme: default
+      primary: custom
+      accent: custom
       toggle: {icon: material/weather-night, name: Switch to dark}
     - media: "(prefers-color-scheme: dark)"
       scheme: slate
+      primary: custom
+      accent: custom
       toggle: {icon: material/weather-sunny, name: Switch to light}
-extra_css: [style.css]
+extra_css: [colours.css, style.css, front.css] # hooks.py makes colours.css

@@ -6,7 +6,9 @@ import pytest
 from harness import ROOT
 from harness.cache import pypi_environment
 from harness.process import run
+from harness.wait import until
 from packages.projects import NAMING
+from real.monitored import Browser
 from tidy.document_rules import anchors
 
 pytestmark = pytest.mark.xdist_group("site")
@@ -15,6 +17,13 @@ pytestmark = pytest.mark.xdist_group("site")
 @pytest.fixture(scope="module")
 def mkdocs():
     return pypi_environment("mkdocs", re.findall(r"(?m)^\w\S+", (ROOT / "deploy/site/requirements.txt").read_text())) / "bin/mkdocs"
+
+
+@pytest.fixture(scope="module")
+def site(mkdocs, tmp_path_factory):
+    directory = tmp_path_factory.mktemp("site")
+    run("make", "site", f"MKDOCS={mkdocs}", f"SITE={directory}", cwd=ROOT, timeout=300)
+    return directory
 
 
 def build_pages(mkdocs, directory, pages, code=0):
@@ -28,12 +37,62 @@ def build_pages(mkdocs, directory, pages, code=0):
     return run(mkdocs, "build", cwd=directory, code=code).stderr
 
 
-def test_the_documents_build_with_githubs_anchors_and_load_nothing_from_other_hosts(mkdocs, tmp_path):
-    run("make", "site", f"MKDOCS={mkdocs}", f"SITE={tmp_path}", cwd=ROOT, timeout=300)
+def test_the_documents_build_with_githubs_anchors_and_load_nothing_from_other_hosts(site):
     for page in (ROOT / "docs").glob("*.md"):
-        html = (tmp_path / ("index.html" if page.stem == "README" else f"{page.stem}.html")).read_text()
+        html = (site / ("index.html" if page.stem == "README" else f"{page.stem}.html")).read_text()
         assert set(re.findall(r'<h\d id="([^"]+)"', html)) == anchors(page.read_text()), page
         assert re.findall(r'<(?:script|link|img)\b[^>]*"(?:https?:)?//[^>]*', html) == [], page
+
+
+@pytest.mark.parametrize("scheme, picture", [("light", "front.webp"), ("dark", "front-dark.webp")])
+def test_the_front_page_says_what_weir_is_in_one_screen(site, tmp_path, scheme, picture):
+    browser = Browser(tmp_path)
+    browser.set_screen(1366, scheme, height=768)
+    browser.call("/url", {"url": (site / "index.html").as_uri()})
+    shown = "[...document.querySelectorAll('.picture img')].filter(i => i.checkVisibility() && i.naturalWidth).map(i => i.src.split(/[/#]/).at(-2))"
+    until(f"the page shows {picture}", lambda: browser.evaluate(shown) == [picture], state=lambda: browser.evaluate(shown))
+    assert browser.evaluate("document.querySelector('.strengths').getBoundingClientRect().bottom") <= 768
+    browser.set_screen(360, scheme)
+    assert browser.evaluate("document.documentElement.scrollWidth") == 360
+
+
+BLOCKS = """# A
+
+    desk$ echo 'a &lt; <b>' | \\
+        weir produce orders
+    Costs $ 4.
+    a.example$ echo $HOME
+
+```text
+$ weir top
+
+USER
+```
+
+```text
+only output
+```
+
+    make run PORT=1   an explanation
+
+A file:
+
+    a=1
+    b=2
+"""
+
+
+def test_the_buttons_copy_commands_and_files_but_no_prompts_or_output(mkdocs, tmp_path):
+    build_pages(mkdocs, tmp_path, {"README.md": BLOCKS})
+    browser = Browser(tmp_path / "browser")
+    browser.devtools("Browser.grantPermissions", permissions=["clipboardReadWrite"])
+    browser.call("/url", {"url": (tmp_path / "site/index.html").as_uri()})
+    until("the last block has a button", lambda: browser.evaluate("document.querySelector('article > pre:last-of-type button')"))
+    copied = []
+    for button in browser.call("/elements", {"using": "css selector", "value": "pre button"}):
+        browser.call(f"/element/{next(iter(button.values()))}/click", {})
+        copied.append(browser.evaluate("navigator.clipboard.readText()"))
+    assert copied == ["echo 'a &lt; <b>' | \\\n    weir produce orders", "echo $HOME", "weir top", "make run PORT=1", "a=1\nb=2"]
 
 
 def test_a_page_is_read_as_on_github(mkdocs, tmp_path):

@@ -14,9 +14,9 @@ numbers = itertools.count(1)
 class Server(Process):
     """Starts a server, and waits for its URL."""
 
-    def __init__(self, directory, brokers, *flags):
+    def __init__(self, directory, brokers, *flags, env=None):
         super().__init__(directory, [WEIR, "sql", "server", "-b", brokers.bootstrap, "--port", "0", "--json",
-                                     "--state-dir", directory / "state", *flags])
+                                     "--state-dir", directory / "state", *flags], env)
         self.home = directory
         self.start()
         found = self.wait_until("it prints its URL", lambda: re.search(r'"url": ?"(.*?:(\d+))"', self.output()))

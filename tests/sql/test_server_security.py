@@ -10,6 +10,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from harness import BIN
 from harness.certificates import Authority
 from harness.node import Node
 from harness.wait import until
@@ -211,6 +212,29 @@ def test_queries_stop_without_their_users_rights_and_stored_ones_resume(s, table
     assert s.alice.query_state(name)["lag"] == 1
     s.admin(f"acls --remove --force {denial}")
     until("it has gone on", lambda: len(s.alice.rows(f"SELECT k FROM {table}_copy;")) == 2)
+
+
+@pytest.mark.no_sanitizer
+def test_idle_producers_that_are_slow_to_close_delay_no_acl_and_no_insert(s, topic, tmp_path):
+    """Two producers expire. Closing the first one hangs, so the second one is still there when Bob inserts."""
+    def insert_as(login):
+        return Caller(server, "--user", login).call("/ksql", {"ksql": f"INSERT INTO {name} VALUES (1);"}).status
+
+    name, skip, slow = f"bob_{topic}", tmp_path / "skip", tmp_path / "slow"
+    assert (BIN / "slow_closes.so").exists(), "`make integration-build` builds it"
+    server = Server(tmp_path, s.node, *s.login("sql"), "--service-id", "closing",
+                    env={"LD_PRELOAD": str(BIN / "slow_closes.so"), "SKIP_MINUTES": str(skip), "SLOW_CLOSES": str(slow)})
+    Caller(server, *s.boss.flags).ksql(f"CREATE STREAM {name} (n INT) WITH (kafka_topic='{name}', partitions=1, value_format='JSON');")
+    assert insert_as("sql:secret:sql") == 200
+    slow.touch()
+    skip.touch()
+    server.wait_for_output("closing weir-for:admin#producer")
+    until("Bob has inserted", lambda: insert_as("bob:secret:bob") == 200)
+    s.admin(f"acls --add --deny-principal User:bob --operation Write --topic {name}")
+    until("Bob is refused", lambda: insert_as("bob:secret:bob") == 403)
+    slow.unlink()
+    server.wait_for_output("closing weir-for:sql#producer")
+    server.stop()
 
 
 def test_the_server_shows_no_schema_that_its_caller_may_not_see(s, topic):

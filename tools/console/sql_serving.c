@@ -23,6 +23,7 @@
 #include "tools/cli/connect_advice.h"
 #include "tools/cli/settings.h"
 #include "tools/client/session.h"
+#include <signal.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -183,7 +184,7 @@ static void renew_certificates(struct server *s);
 static void run_on_loop(struct server *s, msg_fn run);
 static void choose_login_broker(struct msg *msg);
 
-/* The main thread's work until the server stops: keeps the ACLs and certificates up to date, and frees idle producers and
+/* The main thread's work until the server stops: keeps the ACLs and certificates up to date, and frees
  * memory. If reading the ACLs takes long, they are read less often, so that this takes about a tenth of the
  * time. */
 static void watch_cluster(struct server *s, const struct sql_service *service)
@@ -196,7 +197,6 @@ static void watch_cluster(struct server *s, const struct sql_service *service)
         struct sql_error e = {0};
 
         s->routes.runs_queries = sql_service_is_healthy(service);
-        sql_cluster_expire_producer(s->options->cluster);
         if (began_ms >= memory_due_ms) { /* otherwise malloc keeps the memory of finished queries */
             io_return_free_memory();
             memory_due_ms = began_ms + RETURN_MEMORY_MS;
@@ -214,6 +214,39 @@ static void watch_cluster(struct server *s, const struct sql_service *service)
         logged = e;
         due_ms = began_ms + RULES_MS + (ok ? min(10 * (now_ms(s) - began_ms), SQL_RIGHTS_MAX_AGE_MS / 3) : 0);
     }
+}
+
+/* ---- idle producers ---- */
+
+static void *close_expired_producers(void *cluster)
+{
+    while (sql_cluster_sleep_until(cluster, sql_cluster_monotonic_ms(cluster) + TICK_MS))
+        sql_cluster_expire_producer(cluster);
+    return NULL;
+}
+
+/* Runs watch_cluster(), while another thread closes the expired producers. Closing a producer waits for the
+ * producer's threads, and one of these may be waiting for a name server. If the main thread waited that long,
+ * its copy of the ACLs would become too old, and the server would refuse all callers. */
+static void watch_cluster_and_producers(struct server *s, const struct sql_service *service)
+{
+    struct sql_cluster *fork = sql_cluster_fork(s->options->cluster);
+    sigset_t all, before;
+    pthread_t closer;
+
+    /* The new thread inherits the mask, so signals go only to the process's other threads. */
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, &before);
+    const int error = system_start_thread(&closer, close_expired_producers, fork);
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    if (error) {
+        tool_fail(s->tool, "can't start a thread that closes idle producers: %s", strerror(error));
+    } else {
+        watch_cluster(s, service);
+        sql_cluster_set_interrupted(fork, true);
+        pthread_join(closer, NULL);
+    }
+    sql_cluster_close_fork(fork);
 }
 
 /* ---- the NET loop ---- */
@@ -385,7 +418,7 @@ static void run_service(struct server *s)
         return;
     }
     print_url(s);
-    watch_cluster(s, service);
+    watch_cluster_and_producers(s, service);
     sql_service_stop(service);
 }
 

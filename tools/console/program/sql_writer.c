@@ -6,8 +6,8 @@
  * sql_writer_open() for the same payer takes it again, on any thread.
  *
  * But an idle producer is expensive: with three brokers and TLS it has five threads, 11 descriptors and 450
- * KiB. So an idle writer is freed after IDLE_MS. That is long enough for a job that inserts once a minute to
- * keep its producer id. */
+ * KiB. So a server frees an idle writer after IDLE_MS. That is long enough for a job that inserts once a
+ * minute to keep its producer id. */
 #include "base/containers/list.h"
 #include "base/text/text.h"
 #include "tools/console/program/sql_cluster.h"
@@ -218,15 +218,17 @@ static struct sql_writer *take_idle_writer(struct sql_cluster *c)
     return w;
 }
 
-/* Frees the writer that has been idle longest, if that writer has expired or too many writers are idle. */
-static void free_surplus_writer(struct sql_idle_writers *idle)
+/* Frees the writer that has been idle longest, if that writer has been idle for more than `idle_max_us`, or if
+ * too many writers are idle. This takes about a millisecond, but librdkafka also waits for any look-up of a
+ * broker's name that the producer has begun. */
+static void free_surplus_writer(struct sql_idle_writers *idle, int64_t idle_max_us)
 {
     struct sql_writer *surplus = NULL;
 
     pthread_mutex_lock(&idle->lock);
     struct sql_writer *oldest = list_last(&idle->writers, struct sql_writer, link);
 
-    if (oldest && (idle->n > IDLE_MAX || console_now_us() - oldest->idle_since_us > IDLE_MS * 1000ll))
+    if (oldest && (idle->n > IDLE_MAX || console_now_us() - oldest->idle_since_us > idle_max_us))
         surplus = remove_idle_writer(idle, oldest);
     pthread_mutex_unlock(&idle->lock);
     if (surplus)
@@ -235,7 +237,7 @@ static void free_surplus_writer(struct sql_idle_writers *idle)
 
 void sql_cluster_expire_producer(struct sql_cluster *c)
 {
-    free_surplus_writer(c->idle_writers);
+    free_surplus_writer(c->idle_writers, IDLE_MS * 1000ll);
 }
 
 /* Puts the writer on the idle list. It forgets its topics, because a topic may have more partitions when the
@@ -252,7 +254,8 @@ static void keep_idle_writer(struct sql_writer *w)
     list_add_first(&idle->writers, &w->link);
     idle->n++;
     pthread_mutex_unlock(&idle->lock);
-    free_surplus_writer(idle);
+    /* Expired writers are left to sql_cluster_expire_producer(), so that no statement waits for them. */
+    free_surplus_writer(idle, INT64_MAX);
 }
 
 struct sql_idle_writers *sql_idle_writers_new(struct heap *heap)

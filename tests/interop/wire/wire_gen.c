@@ -98,11 +98,13 @@ static void without_ours(const struct proto_type *t, void *msg)
         struct FetchRequest *r = msg;
 
         r->runs_weir = false;
+        r->reports_consumers = false;
         for (int i = 0; i < r->topics.n; i++)
             for (int k = 0; k < r->topics.v[i].partitions.n; k++) {
                 r->topics.v[i].partitions.v[k].owes_epoch = false;
                 r->topics.v[i].partitions.v[k].synced_offset = -1;
                 r->topics.v[i].partitions.v[k].lacks_space = false;
+                r->topics.v[i].partitions.v[k].has_consumers = false;
             }
     }
     if (t == &FetchResponse_type) {

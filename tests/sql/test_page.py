@@ -686,7 +686,7 @@ def test_the_rights_of_the_charts_user_suffice_and_a_missing_right_is_named(page
         for acl in acls:
             cluster.weir("acls", "--add", "--allow-principal", "User:honest", *acl.split(), *admin)
 
-    template = (ROOT / "deploy/kubernetes/templates/users.yaml").read_text()
+    template = (ROOT / "deploy/kubernetes/templates/_users.tpl").read_text()
     of_cluster, *others = re.findall(r'"(.*)"', re.search(r"(?s)\$reads := list(.*?)}}", template)[1])
     cluster = new_cluster(tmp_path, 1).start()
     admin = login(cluster, "admin")

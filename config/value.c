@@ -2,6 +2,7 @@
 #include "base/reason.h"
 #include "base/text/duration.h"
 #include "base/text/regex.h"
+#include "config/client_racks.h"
 #include "config/offset_reset.h"
 #include "config/rows.h"
 #include "metadata/balancing.h"
@@ -276,6 +277,8 @@ static const char *parse_list(const struct config_row *row, struct slice s, stru
 
         const char *fault = element_fault(row, one, n_given, a->heap);
 
+        if (fault && (row->rules & RACK_RANGES))
+            return arena_printf(a, "%s, but has the element %.*s", fault, STR_HEAD(one, 100));
         if (fault)
             return fault;
         if (!(row->rules & UNIQUE) || !list_contains(v, out->n, one))
@@ -440,6 +443,10 @@ struct config_verdict config_judge(const struct config_row *row, struct slice te
 
     if (!parse_value(row, text, a, &v, why, sizeof(why)))
         return (struct config_verdict){SETTING_INVALID, arena_str(a, SLICE(why))};
+    const char *slip = row->rules & RACK_RANGES ? config_find_rack_range_slip(v.list, a) : NULL;
+
+    if (slip)
+        return (struct config_verdict){SETTING_INVALID, slip};
     if ((!row->idle && !row->refused) || asks_for_nothing_more(row, text, &v, a))
         return (struct config_verdict){SETTING_USED, NULL};
     if (row->idle)

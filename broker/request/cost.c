@@ -143,18 +143,26 @@ static struct cost_counter *find_user(struct net *net, struct slice name)
     return &user->counter;
 }
 
+/* A sample doesn't recur, so a month must not be projected from it. Only the metrics count its bytes. */
+static bool is_sample(const struct net_request *q)
+{
+    return q->r.handler->key == API_Fetch && q->flow == FLOW_OTHER;
+}
+
 void cost_end_request(struct net_request *q, struct slice user, int64_t now_ms)
 {
     struct net *net = q->net;
     const int index = cost_index(q->flow, q->zone);
     const size_t bytes = q->request_bytes + q->response_bytes;
 
+    net->counts.zone_bytes[index] += bytes;
+    if (is_sample(q))
+        return;
     advance(net, now_ms);
     if (!q->is_between_nodes && !q->load->user_cost)
         q->load->user_cost = find_user(net, user);
     cost_counter_add(q->is_between_nodes ? &net->cost.brokers : q->load->user_cost, &net->cost.calendar,
                      index, bytes);
-    net->counts.zone_bytes[index] += bytes;
 }
 
 void cost_add_records(const struct request *r, struct topic_row *topic, size_t bytes)
@@ -164,12 +172,14 @@ void cost_add_records(const struct request *r, struct topic_row *topic, size_t b
 
     if (!q->load) /* the broker has sent the request to itself */
         return;
+    if (q->zone == ZONE_OTHER)
+        topic->counts.cross_zone_bytes += bytes;
+    if (is_sample(q))
+        return;
     advance(q->net, now_ms);
     cost_counter_add(&topic->cost, &q->net->cost.calendar, cost_index(q->flow, q->zone), bytes);
     if (q->is_movable)
         cost_counter_add(&topic->cost, &q->net->cost.calendar, cost_index(FLOW_MOVABLE, q->zone), bytes);
-    if (q->zone == ZONE_OTHER)
-        topic->counts.cross_zone_bytes += bytes;
     if (topic->first_ms == 0)
         topic->first_ms = now_ms;
     if (q->flow == FLOW_CONSUMERS)

@@ -32,13 +32,14 @@ response
         Throttled     float64  0+
         IsOverQuota   bool     0+
     # The rates are averages over ObservedMs (broker/request/cost_meter.h). Reads of topics have been noted for UptimeMs.
-    ObservedMs     int64   0+  tag=0 default=-1
-    UptimeMs       int64   0+  tag=1
-    # Whether client.rack.ranges is set.
-    HasRackRanges  bool    0+  tag=2
-    # Whether the broker has a bucket, and weir.version allows tiered storage.
-    CanTier        bool    0+  tag=3
-    Costs          []Cost  0+  tag=4
+    ObservedMs     int64     0+  tag=0 default=-1
+    UptimeMs       int64     0+  tag=1
+    # The rack of each element of client.rack.ranges.
+    ClientRacks    []string  0+  tag=2
+    HasBucket      bool      0+  tag=3
+    # Whether weir.version allows tiered storage.
+    AllowsTiers    bool      0+  tag=4
+    Costs          []Cost    0+  tag=5
         # The row is about a topic, or else about a user. The other fields are those of struct cost_row (cluster/cost.h).
         IsTopic    bool       0+
         Name       bytes      0+

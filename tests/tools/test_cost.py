@@ -23,6 +23,10 @@ def unread_ms(brokers, topic):
     return next(row["unreadMs"] for row in brokers.json("cost")["topics"] if row["topic"] == topic)
 
 
+def notes(brokers):
+    return "\n".join(brokers.json("cost")["notes"])
+
+
 def read_one(brokers, topic, settings=None):
     consumer = clients.consumer(brokers, settings)
     consumer.assign([TopicPartition(topic, 0, 0)])
@@ -53,6 +57,26 @@ def test_a_sample_is_no_read_but_a_consumer_is(node):
     assert unread_ms(node, "clicks") <= (time.monotonic() - began) * 1000 + 100
 
 
+def test_no_month_is_projected_from_a_sample(node):
+    node.weir("topics create clicks")
+    troubles.fill(node, "clicks", 1, 100, size=10000)
+    assert kinds(node.json("cost")) == {("compression", "clicks")}
+    month = {row["traffic"]: row["unknownZoneBytes"] for row in node.json("cost")["traffic"]}
+    assert month["consumers"] == 0 and month["other"] < month["producers"] / 10  # the sample has a quarter of the records or more
+
+
+def test_a_topic_isnt_unread_while_the_broker_of_one_partition_is_down(cluster):
+    """Only that broker knows of a consumer that reads only that partition."""
+    create_topic(cluster, "clicks", "--replica-assignment", "3,1")
+    troubles.fill(cluster, "clicks", 2, 100, size=10000)
+    until("nobody has read the topic for a while", lambda: unread_ms(cluster, "clicks") > 1000)
+    read_one(cluster, "clicks")
+    cluster.nodes[2].stop()
+    cost = until("the broker is down", lambda: (cost := cluster.json("cost", "--unread-after", "1s"))["missingNodes"] and cost)
+    assert ("unread", "clicks") not in kinds(cost)
+    assert re.search(r"whether anybody reads them: 1\. .* broker 3 hasn't reported", "\n".join(cost["notes"]))
+
+
 def test_a_broker_that_is_down_or_has_restarted_vouches_for_no_topic(cluster):
     """Its disks still count, and the notes say what is missing."""
     create_topic(cluster, "clicks", "--replication-factor", 3)
@@ -79,6 +103,28 @@ def test_a_consumer_that_names_a_brokers_rack_has_a_zone(cluster):
     assert until("it has counted", lambda: (row := consumers())["unknownZoneBytes"] and row)["otherZoneBytes"] == 0
     read_one(cluster, "clicks", {"client.rack": "rack-2"})
     assert until("it has counted", lambda: (row := consumers())["otherZoneBytes"] and row)["sameZoneBytes"] == 0
+
+
+def test_the_notes_say_why_consumers_still_read_in_other_zones(cluster):
+    create_topic(cluster, "clicks", "--replica-assignment", "1")
+    troubles.fill(cluster, "clicks", 1, 10, size=10000)
+    cluster.weir("configs --alter --entity-type brokers --entity-default", "--add-config",
+                 "client.rack.ranges=[0.0.0.0/0=zone-1,::/0=zone-1,192.0.2.0/24=rack-2,192.0.2.1=]")
+    until("all brokers have the ranges",
+          lambda: all("=zone-1" in node.weir("configs --describe --all", "--broker", node.id).stdout for node in cluster.nodes))
+    assert re.findall(r"has the rack (.*), which is no broker's", notes(cluster)) == ["zone-1"]
+    assert "Consumers still read" not in notes(cluster)
+    read_one(cluster, "clicks")
+    until("the note names the user", lambda: re.search(r"Consumers still read .* share group.*: ANONYMOUS \(100 %\)", notes(cluster)))
+
+
+def test_a_note_names_the_broker_without_a_rack(cluster):
+    node = cluster.nodes[2]
+    node.stop()
+    node.settings.remove("broker.rack=rack-3")
+    node.start()
+    text = until("the note names it", lambda: "without a broker.rack, whose traffic has no zone: 3." in (text := notes(cluster)) and text)
+    assert "client.rack.ranges" not in text
 
 
 def test_each_right_adds_a_part_and_the_notes_name_the_next(tmp_path):

@@ -56,12 +56,11 @@ static void add_note(struct tool *t, const char *text)
 
 static void note_times(struct tool *t, const struct cost_facts *f)
 {
-    const struct cost_broker *shortest = f->brokers.v, *youngest = f->brokers.v;
+    const struct cost_broker *shortest = f->brokers.v;
     int64_t longest_ms = 0;
 
     each (broker, f->brokers) {
         shortest = broker->observed_ms < shortest->observed_ms ? broker : shortest;
-        youngest = broker->uptime_ms < youngest->uptime_ms ? broker : youngest;
         longest_ms = max(longest_ms, broker->observed_ms);
     }
     const char *least = text_of_duration(f->arena, shortest->observed_ms / 1000);
@@ -73,30 +72,112 @@ static void note_times(struct tool *t, const struct cost_facts *f)
     if (shortest->observed_ms < DAY_MS)
         text = arena_printf(f->arena, "%s. Less than a day may show only a peak or a lull", text);
     add_note(t, arena_printf(f->arena, "%s.", text));
-    if (youngest->uptime_ms < f->unread_after_ms)
-        add_note(t, arena_printf(f->arena,
-                                 "Topics that nobody reads may be missing: that takes %s of watching, and "
-                                 "broker %d has run for %s.",
-                                 text_of_duration(f->arena, f->unread_after_ms / 1000), youngest->id,
-                                 text_of_duration(f->arena, youngest->uptime_ms / 1000)));
+}
+
+static void note_unwatched_topics(struct tool *t, const struct cost_facts *f)
+{
+    const struct cost_broker *youngest = NULL;
+    int n = 0;
+
+    each (topic, f->topics) {
+        if (!cost_lacks_watching(f, topic))
+            continue;
+        n++;
+        if (!youngest || topic->youngest.uptime_ms < youngest->uptime_ms)
+            youngest = &topic->youngest;
+    }
+    if (!youngest)
+        return;
+    const char *run_time = text_of_duration(f->arena, youngest->uptime_ms / 1000);
+    const char *state =
+        youngest->uptime_ms > 0 ? arena_printf(f->arena, "has run for %s", run_time) : "hasn't reported";
+
+    add_note(t, arena_printf(f->arena,
+                             "Topics of which it is unknown whether anybody reads them: %d. For each broker "
+                             "of a topic, that takes %s of watching, and broker %d %s.",
+                             n, text_of_duration(f->arena, f->unread_after_ms / 1000), youngest->id, state));
+}
+
+/* Returns the ids of the running brokers that have no broker.rack, or an empty text. */
+static const char *list_brokers_without_rack(const struct cost_facts *f)
+{
+    const char *ids = "";
+
+    each (broker, f->brokers)
+        if (view_broker(&f->view, broker->id)->rack.len == 0)
+            ids = arena_printf(f->arena, "%s%s%d", ids, *ids ? ", " : "", broker->id);
+    return ids;
 }
 
 static void note_zones(struct tool *t, const struct cost_facts *f)
 {
+    const char *without_rack = list_brokers_without_rack(f);
+    const char *cause =
+        "client.rack.ranges doesn't tell the peer's zone; `weir top clients` shows the addresses";
     double all = 0, unknown = 0;
 
+    if (f->n_zones == 0) {
+        add_note(t, "No broker has a broker.rack, so weir can't tell which bytes cross zones.");
+        return;
+    }
     for (int i = 0; i < COST_TOTALS; i++) {
         all += f->total.rates[i];
         unknown += i % COST_ZONES == ZONE_UNKNOWN ? f->total.rates[i] : 0;
     }
-    if (f->n_zones == 0)
-        add_note(t, "No broker has a broker.rack, so weir can't tell which bytes cross zones.");
-    else if (unknown > all / 100)
+    if (*without_rack) {
+        add_note(t, arena_printf(f->arena, "Brokers without a broker.rack, whose traffic has no zone: %s.",
+                                 without_rack));
+        cause = "the zone of the broker or of its peer is unknown";
+    }
+    if (unknown > all / 100)
         add_note(t, arena_printf(f->arena,
-                                 "For %.0f %% of the bytes, client.rack.ranges doesn't tell the peer's zone; "
-                                 "`weir top clients` shows the addresses. "
-                                 "The estimate is that %d in %d of these bytes cross zones.",
-                                 100 * unknown / all, f->n_zones - 1, f->n_zones));
+                                 "For %.0f %% of the bytes, %s. The estimate is that %d in %d of these bytes "
+                                 "cross zones.",
+                                 100 * unknown / all, cause, f->n_zones - 1, f->n_zones));
+    each_value (rack, f->foreign_racks)
+        add_note(t,
+                 arena_printf(f->arena,
+                              "client.rack.ranges has the rack %.*s, which is no broker's broker.rack. Its "
+                              "consumers read from leaders, and all its traffic counts as between zones.",
+                              STR(rack)));
+}
+
+/* Returns the bytes of a month that consumers are known to read in other zones. */
+static double far_reads(const struct cost_row *row)
+{
+    return row->rates[cost_index(FLOW_CONSUMERS, ZONE_OTHER)] * COST_MONTH_S;
+}
+
+static int most_far_reads_first(const void *a, const void *b)
+{
+    const struct cost_row *x = &((const struct cost_user *)a)->row, *y = &((const struct cost_user *)b)->row;
+
+    return (far_reads(x) < far_reads(y)) - (far_reads(x) > far_reads(y)) ?: slice_cmp(x->name, y->name);
+}
+
+/* With client.rack.ranges set, no advice is left for these consumers, so a note explains their traffic. */
+static void note_far_reads(struct tool *t, const struct cost_facts *f)
+{
+    enum { USERS_NAMED = 3 };
+    const double bytes = far_reads(&f->total);
+    const char *names = "";
+
+    if (!f->has_rack_ranges || bytes <= f->bill.traffic / 100)
+        return;
+    struct cost_user *users = arena_array(f->arena, struct cost_user, f->users.n);
+
+    memcpy(users, f->users.v, (size_t)f->users.n * sizeof(*users));
+    qsort(users, (size_t)f->users.n, sizeof(*users), most_far_reads_first);
+    for (int i = 0; i < min(f->users.n, (int)USERS_NAMED) && far_reads(&users[i].row) > bytes / 100; i++)
+        names = arena_printf(f->arena, "%s%s%.*s (%.0f %%)", names,
+                             i > 0 ? ", " : " The users with most of it: ", STR(users[i].row.name),
+                             100 * far_reads(&users[i].row) / bytes);
+    add_note(t, arena_printf(f->arena,
+                             "Consumers still read %s a month from other zones. A consumer does that if its "
+                             "library is old or isn't redirected (see `weir top clients`), if it has a "
+                             "client.rack of its own, if it is in a share group, or if its zone has no "
+                             "replica in sync.%s%s",
+                             text_of_bytes(f->arena, whole_bytes(bytes)), names, *names ? "." : ""));
 }
 
 static void print_notes(struct tool *t, const struct cost_facts *f, const struct cost_gaps *gaps)
@@ -105,7 +186,9 @@ static void print_notes(struct tool *t, const struct cost_facts *f, const struct
     rows_begin(&t->rows, "notes", NULL);
     if (f->brokers.n > 0)
         note_times(t, f);
+    note_unwatched_topics(t, f);
     note_zones(t, f);
+    note_far_reads(t, f);
     each (node, gaps->nodes)
         add_note(t, arena_printf(f->arena, "The traffic that broker %d has served is missing: %s.", node->id,
                                  node->reason));

@@ -66,24 +66,27 @@ static int64_t uptime_of(const struct cost_facts *f, int32_t id)
     return 0;
 }
 
-/* A broker forgets its readers when it restarts, and any replica may have served a reader. So only a partition
- * whose replicas have all been running can vouch for a time without reads. One such partition is enough,
- * because consumers read all partitions. */
-static int64_t find_unread_ms(const struct cost_facts *f, const struct cost_topic *topic)
+static struct cost_broker find_youngest_broker(const struct cost_facts *f, const struct cost_topic *topic)
 {
-    int64_t vouched_ms = 0;
+    struct cost_broker youngest = {.id = -1};
 
-    for (const struct view_partition *p = topic->partitions; p < topic->partitions + topic->n_partitions;
-         p++) {
-        int64_t watched_ms = p->n > 0 ? INT64_MAX : 0;
+    for (const struct view_partition *p = topic->partitions; p < topic->partitions + topic->n_partitions; p++)
+        each (replica, *p) {
+            const int64_t uptime_ms = uptime_of(f, replica->broker);
 
-        each (replica, *p)
-            watched_ms = min(watched_ms, uptime_of(f, replica->broker));
-        vouched_ms = max(vouched_ms, watched_ms);
-    }
-    if (topic->row.known_ms >= 0) /* a new topic hasn't had the time to find readers */
-        vouched_ms = min(vouched_ms, topic->row.known_ms);
-    return topic->row.unread_ms >= 0 ? min(vouched_ms, topic->row.unread_ms) : vouched_ms;
+            if (youngest.id < 0 || uptime_ms < youngest.uptime_ms)
+                youngest = (struct cost_broker){.id = replica->broker, .uptime_ms = uptime_ms};
+        }
+    return youngest;
+}
+
+/* Returns the time for which the brokers know of no read, or INT64_MAX if they know nothing of the topic. */
+static int64_t find_quiet_ms(const struct cost_row *row)
+{
+    /* A new topic hasn't had the time to find readers. */
+    const int64_t age_ms = row->known_ms >= 0 ? row->known_ms : INT64_MAX;
+
+    return row->unread_ms >= 0 ? min(age_ms, row->unread_ms) : age_ms;
 }
 
 static void list_topics(struct cost_facts *f, const struct map *rows)
@@ -134,7 +137,10 @@ void cost_facts_sum_up(struct cost_facts *f, const struct map *users, const stru
     each (topic, f->topics) {
         topic->bill.traffic = cost_crossing_in_all(f, &topic->row);
         topic->weight = weigh(f, topic->bill);
-        topic->unread_ms = find_unread_ms(f, topic);
+        /* A broker forgets its readers when it restarts, and any replica may have served a reader that reads
+         * only that partition. So every replica must have been watched. */
+        topic->youngest = find_youngest_broker(f, topic);
+        topic->unread_ms = min(find_quiet_ms(&topic->row), topic->youngest.uptime_ms);
     }
     if (f->topics.n > 0)
         qsort(f->topics.v, (size_t)f->topics.n, sizeof(*f->topics.v), costliest_topic_first);
@@ -151,6 +157,19 @@ static bool may_be_changed(const struct cost_topic *topic)
     /* The name goes into a command for a shell, so it must be a valid one. */
     return topic->has_settings && topic_name_ok(name) && !topic_is_internal(name) &&
            !slice_is(name, REGISTRY_TOPIC);
+}
+
+/* A compacted topic may be an application's state, which is read only after a failure. */
+static bool may_be_unused(const struct cost_topic *topic)
+{
+    return may_be_changed(topic) && !topic->is_compacted;
+}
+
+bool cost_lacks_watching(const struct cost_facts *f, const struct cost_topic *topic)
+{
+    const bool was_read = topic->row.unread_ms >= 0 && topic->row.unread_ms < f->unread_after_ms;
+
+    return may_be_unused(topic) && !was_read && topic->youngest.uptime_ms < f->unread_after_ms;
 }
 
 bool cost_wants_sample(const struct cost_topic *topic)
@@ -267,10 +286,10 @@ static struct cost_advice advise_tiering(const struct cost_facts *f, const struc
     return (struct cost_advice){
         .kind = "tiering",
         .topic = topic->row.name,
-        .text = arena_printf(
-            f->arena, "Keep only a day of %.*s on the disks, and its older records in the bucket.%s",
-            STR(topic->row.name),
-            f->can_tier ? "" : " First all nodes need bucket.url, and the cluster needs weir.version 2."),
+        .text = arena_printf(f->arena,
+                             "Keep only a day of %.*s on the disks, and its older records in the bucket.%s%s",
+                             STR(topic->row.name), f->has_bucket ? "" : " All nodes first need bucket.url.",
+                             f->allows_tiers ? "" : " The cluster first needs weir.version 2."),
         .command = arena_printf(
             f->arena,
             "configs --alter --topic %.*s --add-config remote.storage.enable=true,local.retention.ms=%d",
@@ -295,9 +314,12 @@ static struct cost_advice advise_deletion(const struct cost_facts *f, const stru
 static void offer(const struct cost_facts *f, struct cost_advice_list *list, struct cost_advice advice,
                   const char *flags)
 {
+    /* The bucket may cost more than the disks that it frees. */
+    const bool loses_money = f->prices.disk >= 0 && cost_money(f, advice.saves) < 0;
+
     advice.weight = weigh(f, advice.saves);
     advice.command = arena_printf(f->arena, "weir %s%s", advice.command, flags);
-    if (share_of_bill(f, advice.saves) >= SHARE_MIN && advice.weight > 0)
+    if (share_of_bill(f, advice.saves) >= SHARE_MIN && advice.weight > 0 && !loses_money)
         *vector_add(f->arena, list) = advice;
 }
 
@@ -315,10 +337,7 @@ struct cost_advice_list cost_advise(const struct cost_facts *f, const char *flag
     if (f->n_zones > 1 && !f->has_rack_ranges)
         offer(f, &list, advise_zones(f), flags);
     each (topic, f->topics) {
-        /* A compacted topic may be an application's state, which is read only after a failure. */
-        const bool may_be_unused = may_be_changed(topic) && !topic->is_compacted;
-
-        if (may_be_unused && topic->unread_ms >= f->unread_after_ms)
+        if (may_be_unused(topic) && topic->unread_ms >= f->unread_after_ms)
             offer(f, &list, advise_deletion(f, topic), flags);
         if (topic->sample_bytes > 0 && topic->sample_compressed <= RATIO_MAX * topic->sample_bytes)
             offer(f, &list, advise_compression(f, topic), flags);

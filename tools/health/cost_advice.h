@@ -34,6 +34,9 @@ struct cost_topic {
     struct bill bill;
     double weight;     /* orders the topics by their bills */
     int64_t unread_ms; /* for how long nobody has read the topic, as far as the brokers can vouch for it */
+    /* Of the brokers with a replica, the one that has run for the shortest time. Its uptime_ms is 0 if that
+     * broker hasn't reported. */
+    struct cost_broker youngest;
 
     /* The remaining fields are read only for the topics that cost most. */
     bool has_settings, is_compacted, is_tiered;
@@ -52,7 +55,8 @@ struct cost_facts {
     struct view view;
     VECTOR(struct cost_broker) brokers; /* those that have reported their traffic */
     /* True if that holds on all these brokers; see NodeLoad's response. */
-    bool has_rack_ranges, can_tier;
+    bool has_rack_ranges, has_bucket, allows_tiers;
+    VECTOR(struct slice) foreign_racks; /* some racks of client.rack.ranges that no broker has */
     int n_zones;
     struct cost_row total;
     struct bill bill;
@@ -81,6 +85,10 @@ double cost_crossing(const struct cost_facts *f, const struct cost_row *row, enu
 double cost_crossing_in_all(const struct cost_facts *f, const struct cost_row *row);
 /* Returns the money for the parts of the bill that have a price. */
 double cost_money(const struct cost_facts *f, struct bill bill);
+
+/* Returns true if no recent read of the topic is known, but one of its brokers hasn't watched for long enough
+ * to call the topic unread. */
+bool cost_lacks_watching(const struct cost_facts *f, const struct cost_topic *topic);
 
 /* These say whether the advice needs a sample of the topic, or the sizes of its old segments. */
 bool cost_wants_sample(const struct cost_topic *topic);

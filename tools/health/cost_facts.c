@@ -19,16 +19,32 @@ enum {
     SAMPLE_RECORDS = 2000,
     SAMPLE_BYTES = 256 << 10,
     SAMPLE_WAIT_MS = 2000, /* for records that the leader must first read from its disk */
+    FOREIGN_RACKS_MAX = 5, /* each gets a note */
 };
 
 /* ---- 1. the traffic ---- */
+
+static void add_if_foreign(struct cost_facts *f, struct slice rack)
+{
+    for (int i = 0; i < f->view.n_brokers; i++)
+        if (slice_eq(f->view.brokers[i].rack, rack))
+            return;
+    each_value (listed, f->foreign_racks)
+        if (slice_eq(listed, rack))
+            return;
+    if (rack.len > 0 && f->foreign_racks.n < FOREIGN_RACKS_MAX)
+        *vector_add(f->arena, &f->foreign_racks) = rack;
+}
 
 static void add_broker(struct cost_facts *f, int32_t id, const struct NodeLoadResponse *out,
                        struct map *users, struct map *topics)
 {
     *vector_add(f->arena, &f->brokers) = (struct cost_broker){id, out->observed_ms, out->uptime_ms};
-    f->has_rack_ranges &= out->has_rack_ranges;
-    f->can_tier &= out->can_tier;
+    f->has_rack_ranges &= out->client_racks.n > 0;
+    f->has_bucket &= out->has_bucket;
+    f->allows_tiers &= out->allows_tiers;
+    each_value (rack, out->client_racks)
+        add_if_foreign(f, rack);
     each (cost, out->costs) {
         struct cost_row row = {.name = cost->name, .known_ms = cost->known_ms, .unread_ms = cost->unread_ms};
 
@@ -54,7 +70,7 @@ static void read_traffic(struct tool *t, struct cost_facts *f, struct missing_no
     session_wait(t);
     map_init(&users, t->heap, (uint64_t)session_now(t));
     map_init(&topics, t->heap, (uint64_t)session_now(t));
-    f->has_rack_ranges = f->can_tier = true;
+    f->has_rack_ranges = f->has_bucket = f->allows_tiers = true;
     for (int i = 0; i < f->view.n_brokers; i++) {
         const int32_t id = brokers[i].id;
 

@@ -1,10 +1,12 @@
 /* NodeLoad: `weir top` asks who causes this broker's load. One message visits the serving loops in turn, and
  * each adds its counters. `weir cost` also asks for the bytes by zone. */
 #include "base/call.h"
+#include "base/text/text.h"
 #include "broker/api/handlers.h"
 #include "broker/node/node.h"
 #include "broker/request/cost.h"
 #include "broker/request/load.h"
+#include "config/client_racks.h"
 #include "metadata/topic_name.h"
 
 struct load_call {
@@ -65,8 +67,13 @@ static void fill_costs(struct request *r, const struct cost_report *cost)
     out->costs.n = rows.n;
     out->observed_ms = cost->observed_ms;
     out->uptime_ms = cost->uptime_ms;
-    out->has_rack_ranges = config_list(r->net->config, C_client_rack_ranges).n > 0;
-    out->can_tier = r->net->node->bucket && image_feature(r->net->image, FEATURE_WEIR) >= WEIR_VERSION_TIERS;
+    out->has_bucket = r->net->node->bucket != NULL;
+    out->allows_tiers = image_feature(r->net->image, FEATURE_WEIR) >= WEIR_VERSION_TIERS;
+    out->client_racks.n = config_list(r->net->config, C_client_rack_ranges).n;
+    out->client_racks.v = arena_array(&r->arena, struct slice, out->client_racks.n);
+    for (int i = 0; i < out->client_racks.n; i++)
+        out->client_racks.v[i] =
+            arena_copy(&r->arena, slice_head(config_rack_of_range(r->net->config, i), INT16_MAX));
 }
 
 static void respond_with_busiest(struct msg *call)

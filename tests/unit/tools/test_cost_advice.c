@@ -82,12 +82,12 @@ static const struct {
     {"it was read eight days ago", true, 0, 30 * DAY_MS, 8 * DAY_MS, false},
     {"it was read six days ago", false, 0, 30 * DAY_MS, 6 * DAY_MS, false},
     {"it was created yesterday", false, 0, DAY_MS, -1, false},
-    {"the other partition's brokers have kept running", true, 1, -1, -1, false},
-    {"each partition has a broker that has restarted", false, 1 | 1 << 5, -1, -1, false},
+    {"a broker of the first partition has restarted", false, 1, -1, -1, false},
+    {"a broker of the second partition has restarted", false, 1 << 5, -1, -1, false},
     {"it may be an application's state", false, 0, -1, -1, true},
 };
 
-/* A topic is called unread only after brokers have watched one of its partitions for the whole time. */
+/* A topic is called unread only after brokers have watched all its replicas for the whole time. */
 TEST_EACH(cost_advice, unread_needs_a_week_of_evidence, READERS)
 {
     struct cost_world w;
@@ -144,4 +144,44 @@ TEST_EACH(cost_advice, compression_promises_only_what_the_leader_can_save, RETEN
 
     CHECK(saves.traffic == 450.0 * COST_MONTH_S);
     CHECK(saves.disk == row->disk_saved);
+}
+
+static const struct {
+    struct bill prices;
+    bool is_advised;
+} PRICES[] = {{{-1, 0.08, 0.023}, true},
+              {{-1, 0.01, 0.05}, false},
+              {{0.02, 0.01, 0.05}, false},
+              {{-1, -1, 0.05}, true}};
+
+/* Tiering isn't advised if the bucket is known to cost more than the disks that it frees. */
+TEST_EACH(cost_advice, no_advice_loses_money, PRICES)
+{
+    struct cost_world w;
+
+    world_init(&w);
+    w.facts.prices = row->prices;
+    cost_add_old_segments(sum_up(&w), &w.partitions[0], 0.5);
+    CHECK_EQ(advise_and_drop(&w, "tiering").disk > 0, row->is_advised);
+}
+
+static const struct {
+    bool has_bucket, allows_tiers;
+} CLUSTERS[] = {{false, false}, {false, true}, {true, false}, {true, true}};
+
+/* The advice to tier a topic asks only for what the cluster lacks. */
+TEST_EACH(cost_advice, tiering_names_what_is_missing, CLUSTERS)
+{
+    struct cost_world w;
+
+    world_init(&w);
+    w.facts.has_bucket = row->has_bucket;
+    w.facts.allows_tiers = row->allows_tiers;
+    w.row.unread_ms = 0;
+    cost_add_old_segments(sum_up(&w), &w.partitions[0], 0.5);
+    const char *text = cost_advise(&w.facts, "").v[0].text;
+
+    CHECK_EQ(!strstr(text, "bucket.url"), row->has_bucket);
+    CHECK_EQ(!strstr(text, "weir.version"), row->allows_tiers);
+    (void)advise_and_drop(&w, "tiering");
 }

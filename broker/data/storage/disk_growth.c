@@ -53,7 +53,9 @@ int64_t log_growth_take(struct log_growth *g, struct log_sample now)
     g->produced = 0;
     g->peak = now.size + depth;
     g->depth = min(max(g->depth, depth), depth_max);
-    g->held = min(depth, recent);
+    if (depth == 0 && now.size > 0)
+        g->space_per_byte = (double)now.space / (double)now.size;
+    g->held = (int64_t)((double)min(depth, recent) * max(g->space_per_byte, 1.0));
     return grown - taken_back;
 }
 

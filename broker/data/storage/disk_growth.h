@@ -6,7 +6,8 @@
  *    again. A breath is neither growth nor room.
  *    - A log grows only when produced records take it beyond its peak size. If the log then falls further
  *      below its peak than before, that much of its growth was only a breath, and is taken back.
- *    - The space between a log's size and its peak is "held" for the log, and doesn't count as room.
+ *    - The space between a log's size and its peak is "held" for the log, and doesn't count as room. So is
+ *      the space of the indexes that the log had at its peak.
  *    - A log holds at most what its producers have written in the last one or two periods. A period is a
  *      little longer than the time between two retention passes. So whatever more an operator frees is room
  *      at once. The logs of a refused topic hold nothing.
@@ -37,10 +38,12 @@ struct log_growth {
     int64_t period; /* of the last sample */
     /* The bytes that were produced in that period, and in the period before it. */
     int64_t in_period, in_last_period;
+    double space_per_byte; /* of the log's size, when the log was last at its peak */
 };
 
 struct log_sample {
     int64_t size, segment_bytes;
+    int64_t space;   /* on the disk, with the log's indexes */
     int64_t period;  /* from log_growth_period() */
     bool is_refused; /* the log's topic */
 };

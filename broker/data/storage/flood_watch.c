@@ -220,7 +220,8 @@ static void add_partition_growth(struct watched_disk *d, const struct stored_par
     int64_t grown = 0;
 
     if (o && !log_growth_is_idle(&o->growth)) { /* most logs are idle, and needn't be looked at */
-        const struct log_sample now = {.size = log_disk_space(o->log),
+        const struct log_sample now = {.size = log_size(o->log),
+                                       .space = log_disk_space(o->log),
                                        .segment_bytes = log_settings(o->log)->segment_bytes,
                                        .period = period,
                                        .is_refused = t && t->is_refused};

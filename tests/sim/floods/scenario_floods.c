@@ -25,6 +25,7 @@
 #include <stdlib.h>
 
 enum { CLIENTS = 20, PARTITIONS = 2, ROUNDS = 8, ROUND_MS = 2500, HEALED_S = 90, GOAL = 3 };
+enum { CLOCKS_APART_S = 120 };
 /* Other programs have taken most of a disk, so that a seed needs to write only a few last spaces. */
 enum {
     DISK_BYTES = 24 << 20,
@@ -370,8 +371,10 @@ static void await_goals(struct world *w, const char *when)
 {
     three_heal(&w->nodes, true);
     set_goals(w);
-    SIM_CHECK(three_run_healed(&w->nodes, are_goals_reached, w, HEALED_S),
-              "%s, a topic that should go on stands still, or a flood isn't refused and named", when);
+    /* Retention goes by a node's clock, which may be behind the clock that has stamped the records. */
+    SIM_CHECK(
+        three_run_healed(&w->nodes, are_goals_reached, w, HEALED_S + (w->is_mended ? CLOCKS_APART_S : 0)),
+        "%s, a topic that should go on stands still, or a flood isn't refused and named", when);
 }
 
 static void restart_all_nodes(struct world *w)

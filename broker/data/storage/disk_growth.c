@@ -48,6 +48,7 @@ int64_t log_growth_take(struct log_growth *g, struct log_sample now)
     const int64_t depth_max = recent + max(now.size, now.segment_bytes);
     const int64_t grown = min(max(now.size - g->peak, 0), g->produced);
     const int64_t depth = min(max(g->peak - now.size, 0), depth_max);
+    const int64_t breath = min(depth, recent);
     const int64_t taken_back = now.is_refused ? 0 : max(depth - g->depth, 0);
 
     g->produced = 0;
@@ -55,7 +56,7 @@ int64_t log_growth_take(struct log_growth *g, struct log_sample now)
     g->depth = min(max(g->depth, depth), depth_max);
     if (depth == 0 && now.size > 0)
         g->space_per_byte = (double)now.space / (double)now.size;
-    g->held = (int64_t)((double)min(depth, recent) * max(g->space_per_byte, 1.0));
+    g->held = (int64_t)((double)breath * max(g->space_per_byte, 1.0));
     return grown - taken_back;
 }
 
@@ -170,7 +171,7 @@ void disk_growth_save(const struct disk_growth *d, struct bytes *to)
     const double step = (double)disk_growth_window(d->last.total) / SAVED_STEPS;
     const char *head = "0\n";
 
-    if (disk_room_above_last_space(&d->last) >= 0)
+    if (disk_room_above_last_space(&d->last) >= disk_growth_window(d->last.total))
         return;
     map_each (const struct topic_growth, t, &d->topics) {
         const int steps = (int)min(t->bytes / step, (double)SAVED_STEPS);

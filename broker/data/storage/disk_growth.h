@@ -92,7 +92,8 @@ void disk_growth_drop(struct disk_growth *d);
 struct topic_growth *disk_growth_topic(struct disk_growth *d, struct slice name);
 /* disk_growth_save() appends to `to` what the broker must remember across a restart, and
  * disk_growth_load() reads such a text. Otherwise each restart would give a flooder another quarter of the
- * last space. So the text is empty unless the disk is in its last space.
+ * last space. The text is empty while the disk is more than a window away from its last space. It begins
+ * that early because a broker may crash right after its first refusal.
  *
  * The first line is the format's version, 0. Each further line has a topic's name and a letter, with a space
  * between them. The letter is R for a refused topic, and otherwise says how many sixteenths of the window the

@@ -9,7 +9,7 @@
  * appended. A flooder is marked long before the disk is short of space, and each append counts against the
  * free space of the last survey. So the refusal begins at the right byte, however fast the disk fills.
  *
- * While the disk is in its last space, the directory's file weir-disk-growth keeps the refusals across
+ * Near and in the last space, the directory's file weir-disk-growth keeps the refusals across
  * restarts (disk_growth_save()). A file that can't be read counts as empty.
  *
  * Cost:   a survey looks at each partition once, and twice while a topic floods the disk.

@@ -343,6 +343,21 @@ TEST(disk_growth, restarts_give_a_flooder_little)
     disk_end(&d);
 }
 
+/* A broker that crashes just before it saves its first refusal still knows the flooder. */
+TEST(disk_growth, a_flooder_is_saved_before_its_refusal)
+{
+    struct disk d;
+
+    disk_init(&d, 20 * GB);
+    while (d.now.room > LAST_SPACE + 200 * MB) {
+        produce(&d, "careless", 100 * MB);
+        judge_after(&d, 1000);
+    }
+    restart(&d);
+    CHECK(flood(&d, "careless") < 500 * MB);
+    disk_end(&d);
+}
+
 /* A damaged file, or one of a later version, refuses no topic by mistake. */
 TEST(disk_growth, a_bad_file_is_ignored)
 {

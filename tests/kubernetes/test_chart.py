@@ -264,6 +264,17 @@ def test_pod_guards_the_stop_of_its_own_broker_until_30_s_before_its_grace_perio
     assert "lifecycle" not in broker(30)
 
 
+@pytest.mark.parametrize("waits", [True, False])
+def test_pod_that_has_waited_for_another_gives_the_dns_time(tmp_path, waits):
+    said = "Node 1 puts off its stop for up to 570 s.\n" * waits + "Node 1 may stop: it has no other node to wait for."
+    for name, line in ("weir", f"echo '{said}'"), ("sleep", 'echo "sleeps $1"'):
+        (tmp_path / name).write_text(f"#!/bin/sh\n{line}\n")
+        (tmp_path / name).chmod(0o755)
+    broker = pods(render())["StatefulSet/weir"]["spec"]["containers"][0]
+    hook = [word.replace("/proc/1/fd/2", "/dev/null") for word in broker["lifecycle"]["preStop"]["exec"]["command"]]
+    assert run("env", f"PATH={tmp_path}:/usr/bin", "HOSTNAME=weir-0", *hook).stdout == "sleeps 30\n" * waits
+
+
 def test_job_notes_users_before_it_creates_them_and_prunes_afterwards_only_on_request():
     def steps(**values):
         return [c["name"] for c in containers(pods(render(**DECLARED, **values))["Job/weir-apply"])]

@@ -70,7 +70,13 @@ spec:
                 command:
                   - bash
                   - -c
-                  - set -o pipefail; weir roll --before-stop $((${HOSTNAME##*-} + 1)) --timeout {{ $wait }} 2>&1 | tee /proc/1/fd/2
+                  - |
+                    set -o pipefail
+                    said=$(weir roll --before-stop $((${HOSTNAME##*-} + 1)) --timeout {{ $wait }} 2>&1 | tee /proc/1/fd/2) || exit
+                    # A pod that has just returned has a new address, which the clients' DNS caches need 30 s to learn.
+                    [[ $said == *"puts off its stop"*"no other node to wait for"* ]] || exit 0
+                    left=$(({{ $wait }} - SECONDS))
+                    sleep $((left < 0 ? 0 : left < 30 ? left : 30))
           {{- end }}
           startupProbe:
             httpGet: {path: /health/live, port: metrics, scheme: {{ include "weir.scheme" . }}}

@@ -265,6 +265,9 @@ static bool is_left_to_operator(struct undelete_world *w, int node, const char *
 
     if (w->moves && stray_note_of(strrchr(dir, '/') + 1).cause != STRAY_UNEXPLAINED)
         return true;
+    if (w->has_bad_disk && node == w->weak_node &&
+        path_ends_with(dir, "-stray")) /* a flipped bit has made another id */
+        return true;
     return may_lose_id && !path_ends_with(dir, "-delete") && !stored_dir_names_topic(w->s, node, dir);
 }
 

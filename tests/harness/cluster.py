@@ -1,4 +1,5 @@
 """Several nodes that form a cluster."""
+import signal
 import struct
 from collections import namedtuple
 from pathlib import Path
@@ -71,6 +72,10 @@ class Cluster(Brokers):
         return self
 
     def kill(self):
+        """Kills all nodes at the same moment. Otherwise the last two might take the first out of the ISRs."""
+        for node in self.nodes:
+            if node.popen:
+                node.popen.send_signal(signal.SIGSTOP)
         for node in self.nodes:
             node.kill()
 

@@ -233,8 +233,8 @@ static const char *obstacle_text(struct tool *t, enum err err)
                "them "
                "or lower that setting of the topic";
     if (err == E_KAFKA_STORAGE_ERROR)
-        return "has a damaged or offline log; if no replica can repair it, `weir scrub --skip` gives up the "
-               "damaged records";
+        return "has a damaged or offline log; `weir status` says whether another replica can repair it, and "
+               "what to do if not";
     return err ? arena_printf(session_arena(t), "isn't ready: %s", err_text(err)) : "is being synced";
 }
 

@@ -82,7 +82,7 @@ struct log_summary {
     struct summary_epoch stored[SUMMARY_EPOCHS_MAX];
     struct summary_range {
         int64_t first, end;
-        /* The first damaged ranges of offsets that reach the high watermark or lie above it. */
+        /* Damaged ranges that reach the high watermark or lie above it. Some may be left out. */
     } damage[SUMMARY_DAMAGE_MAX];
 };
 

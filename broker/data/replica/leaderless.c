@@ -15,18 +15,32 @@
 
 enum { REPEAT_MS = 2000 };
 
-/* Lists the log's first damaged ranges that reach the high watermark or lie beyond it. An unverified log may
- * have its end only from the name of an empty file. So the offsets after its last batch count as damaged. */
-static void summarize_damage(const struct partitions *ps, const struct log *log, struct log_summary *out)
+/* Lists the log's damaged ranges that reach the high watermark or lie beyond it. An unverified log may have its
+ * end only from the name of an empty file. So the offsets after its last batch count as damaged.
+ *
+ * The list may be too short for all ranges, above all if the high watermark was lost. The election takes the
+ * offsets that aren't listed for good ones, so the list keeps two ranges:
+ * - The range that has blocked the furthest follower. Otherwise a leader that has given way because of that
+ *   range would be elected again, without end. The follower can supply the earlier ranges.
+ * - The last range, which shows whether the log's end can be read.
+ * Merging ranges would be unsafe, because the good records between them may be the last copies. */
+static void summarize_damage(const struct partitions *ps, const struct partition *p, struct log_summary *out)
 {
+    const int64_t blocked_at = p->repair ? p->repair->blocked.offset : 0;
     struct ranges damage = {0};
 
-    ranges_add_all(&damage, ps->heap, log_damage(log));
-    if (!out->verified && !range_is_empty(log_final_gap(log)))
-        ranges_add(&damage, ps->heap, log_final_gap(log));
-    for (int i = 0; i < damage.n && out->n_damage < SUMMARY_DAMAGE_MAX; i++)
-        if (damage.v[i].end >= out->hw)
-            out->damage[out->n_damage++] = (struct summary_range){damage.v[i].first, damage.v[i].end};
+    ranges_add_all(&damage, ps->heap, log_damage(p->log));
+    if (!out->verified && !range_is_empty(log_final_gap(p->log)))
+        ranges_add(&damage, ps->heap, log_final_gap(p->log));
+    for (int i = 0; i < damage.n; i++) {
+        const struct offset_range range = damage.v[i];
+        const bool does_rest_fit = damage.n - i <= SUMMARY_DAMAGE_MAX - out->n_damage;
+        const bool leaves_room_for_last = out->n_damage < SUMMARY_DAMAGE_MAX - 1;
+        const bool is_preferred = range.end > blocked_at && leaves_room_for_last;
+
+        if (range.end >= out->hw && (does_rest_fit || is_preferred))
+            out->damage[out->n_damage++] = (struct summary_range){range.first, range.end};
+    }
     vector_drop(ps->heap, &damage);
 }
 
@@ -51,7 +65,7 @@ static void summarize(const struct partitions *ps, const struct partition *p, st
         n--;
     for (int i = summary_first_row(n); i < n; i++)
         out->epochs[out->n_epochs++] = (struct summary_epoch){epochs->v[i].epoch, epochs->v[i].start};
-    summarize_damage(ps, p->log, out);
+    summarize_damage(ps, p, out);
 }
 
 /* Returns true if nothing can change the log's end until the partition has a leader again (rule 1). */

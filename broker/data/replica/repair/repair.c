@@ -458,12 +458,24 @@ static void repair_alert_leader(struct partition *p)
     schedule_attempt(damaged_of(p));
 }
 
+/* Remembers how far the followers have got, for the log's report to the next election (leaderless.c). What a
+ * follower had in an earlier leader epoch may be gone. */
+static void note_blocked_offset(struct damaged_replica *d, int64_t offset)
+{
+    const int32_t epoch = d->partition->rep.leader_epoch;
+
+    if (d->status.blocked.leader_epoch != epoch || offset > d->status.blocked.offset)
+        d->status.blocked.offset = offset;
+    d->status.blocked.leader_epoch = epoch;
+}
+
 void partition_blocks_follower(struct partitions *ps, struct partition *p, int32_t follower, int64_t offset)
 {
     struct damaged_replica *d = damaged_of(p);
 
     if (!d)
         return;
+    note_blocked_offset(d, offset);
     /* Giving way could lose committed records. Once no repair is possible, only records that are proven to be
      * committed count. */
     const int64_t committed_end = d->status.state == REPAIR_IMPOSSIBLE ? partition_proven_hw(p) : p->rep.hw;

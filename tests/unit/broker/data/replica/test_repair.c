@@ -466,6 +466,64 @@ TEST(replica_repair, a_leader_that_is_elected_again_reports_its_loss)
     three_nodes_drop(&c.nodes);
 }
 
+/* A character for each batch of node 0: 'x' if it is damaged. Node 1 has the batches before the '|'. */
+static const struct {
+    const char *batches;
+    int n_resignations;
+} SCATTERED_DAMAGE[] = {
+    {"x.x.x.x..|x", 0},
+    {"x.x.x.x..|x.", 0},
+    {"x.x.x.x..|x.x.x.x.x.", 1},
+    {"x.x.x.x..|..x.x.x.x.x", 1},
+};
+
+static void damage_scattered_batches(struct cluster *c, const char *batches)
+{
+    const int n_committed = (int)strcspn(batches, "|");
+    const int n = (int)strlen(batches) - 1;
+
+    cluster_init(c, 1, 2);
+    three_nodes_set(&c->nodes, "min.insync.replicas", "2");
+    for (int b = BATCHES; b < n; b++) {
+        if (b == n_committed) {
+            three_nodes_run(&c->nodes, 2000);
+            weir_node_crash(c->nodes.v[1], SIM_PROCESS);
+            three_nodes_run(&c->nodes, 5000);
+        }
+        three_nodes_produce(&c->nodes, 0, c->topic, 0, 1);
+    }
+    three_nodes_run(&c->nodes, CHECKPOINT_MS);
+    weir_node_crash(c->nodes.v[0], SIM_PROCESS);
+    for (int b = 0; b < n; b++)
+        if (batches[b < n_committed ? b : b + 1] == 'x')
+            flip_batch(c, 0, b);
+    /* Like the log of an undeleted topic, the log now has no high watermark. */
+    three_nodes_remove_files(&c->nodes, 0, "replication-offset-checkpoint");
+}
+
+/* The longest log has more damaged ranges than a report lists, some of them among uncommitted records. The intact witness takes over, and
+ * both replicas end up with all records before that damage. */
+TEST_EACH(replica_repair, much_damage_does_not_keep_an_intact_witness_from_leading, SCATTERED_DAMAGE)
+{
+    const char *uncommitted = strchr(row->batches, '|') + 1;
+    const size_t n_kept = strcspn(row->batches, "|") + strcspn(uncommitted, "x");
+    struct cluster c;
+    int n_resignations = 0;
+
+    damage_scattered_batches(&c, row->batches);
+    start_and_run(&c, 0); /* it finds its damage before the election */
+    start_and_run(&c, 1);
+    three_nodes_run(&c.nodes, WAIT_MS);
+    for (int i = 0; i < N; i++)
+        n_resignations += three_nodes_log_count(&c.nodes, i, TR_replicas_gave_way);
+    CHECK_EQ(n_resignations, row->n_resignations);
+    CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_damage_unrepairable), 0);
+    CHECK(three_nodes_log_count(&c.nodes, 0, TR_damage_repaired) > 0);
+    for (int i = 0; i < 2; i++)
+        CHECK_EQ(three_nodes_replica_size(&c.nodes, i, 0), (int64_t)(c.len / BATCHES * n_kept));
+    three_nodes_drop(&c.nodes);
+}
+
 static bool is_last_node_verified(struct cluster *c)
 {
     const struct ScrubResponse *out =

@@ -114,13 +114,13 @@ static void advance_window(struct disk_growth *d, struct disk_sample now)
     map_each (struct topic_growth, t, &d->topics) {
         const bool has_grown = t->new_bytes > 0;
 
-        t->bytes = max(t->bytes + (double)t->new_bytes, 0.0) * kept;
+        t->bytes = min(max(t->bytes + (double)t->new_bytes, 0.0) * kept, (double)t->size);
         if (has_grown)
             t->grew_ms = now.ms;
         const bool has_faded = !has_grown && !t->is_refused && t->bytes < window / FORGOTTEN_SHARE;
         const bool is_gone = !t->is_present;
 
-        t->new_bytes = 0;
+        t->new_bytes = t->size = 0;
         t->is_present = false;
         if (has_faded || is_gone)
             heap_free(d->topics.heap, map_remove(&d->topics, SLICE(t->name)));

@@ -18,7 +18,8 @@
  * 3. What other programs write to the disk, and what replicas copy to catch up, belongs to no topic. But it
  *    pushes older growth out of the window, so that no topic is blamed for the space that it takes.
  * 4. A topic is large if it has more than a fifth of the window. The large topics flood the disk if together
- *    they have more than half of the window. An internal topic never floods.
+ *    they have more than half of the window. An internal topic never floods. No topic has more of the window than
+ *    it has bytes on the disk, although each restart may take one of its breaths for growth.
  * 5. A topic that is refused stays refused while the disk is in its last space, although the topic has
  *    stopped growing. Rule 4 then applies to the remaining topics. So each further flooder gets about a
  *    quarter of the last space.
@@ -57,8 +58,9 @@ bool log_growth_is_idle(const struct log_growth *g);
 int64_t log_growth_take(struct log_growth *g, struct log_sample now);
 
 struct topic_growth {
-    /* The caller sets these two fields before each disk_growth_judge(), which clears them. */
+    /* The caller sets these three fields before each disk_growth_judge(), which clears them. */
     int64_t new_bytes; /* the sum of log_growth_take() over the topic's logs on the disk */
+    int64_t size;      /* of those logs; or more, if the caller doesn't know */
     bool is_present;   /* false if the disk has no log of the topic any more */
 
     double bytes;        /* the topic's part of the window */

@@ -233,6 +233,7 @@ static void add_partition_growth(struct watched_disk *d, const struct stored_par
         t = disk_growth_topic(&d->growth, s->topic);
     if (t) {
         t->new_bytes += grown;
+        t->size += o ? log_size(o->log) : disk_growth_window(d->sample.total);
         t->is_present = true;
     }
     if (!o || !o->writer)

@@ -65,8 +65,10 @@ static void produce(struct disk *d, const char *name, int64_t bytes)
 
 static void judge_after(struct disk *d, int64_t ms)
 {
-    map_each (struct topic_growth, t, &d->growth.topics)
+    map_each (struct topic_growth, t, &d->growth.topics) {
+        t->size = t->size ?: TOTAL;
         t->is_present = true;
+    }
     d->now.ms += ms;
     disk_growth_judge(&d->growth, d->now, true);
 }
@@ -340,6 +342,24 @@ TEST(disk_growth, restarts_give_a_flooder_little)
         judge_after(&d, 1000);
     }
     CHECK(topic(&d, "first")->is_refused);
+    disk_end(&d);
+}
+
+/* After each restart, a breath looks like growth. Those breaths don't add up to more than the topic has. */
+TEST(disk_growth, restarts_make_no_flooder_of_a_small_topic)
+{
+    struct disk d;
+
+    disk_init(&d, 20 * GB);
+    (void)flood(&d, "careless");
+    for (int i = 0; i < 20; i++) {
+        restart(&d);
+        produce(&d, "steady", 600 * MB);
+        topic(&d, "steady")->size = 600 * MB;
+        judge_after(&d, 1000);
+        d.now.room += 600 * MB; /* its retention, which no survey sees */
+        CHECK(!topic(&d, "steady")->floods);
+    }
     disk_end(&d);
 }
 

@@ -14,6 +14,8 @@ request
     struct AddPartitionsToTxnTopic
         Name                   string                           0+   key entity=topicName
         Partitions             []int32                          0+
+        # The topic that the asking leader has under this name. Zero: the sender runs Kafka, or weir 0.4.0.
+        TopicId                uuid                             4+   tag=0x7000 ignorable
 
 response
     ThrottleTimeMs            int32                                0+

@@ -8,6 +8,8 @@ request
         Topics                []WritableTxnMarkerTopic  0+
             Name              string                    0+  entity=topicName
             PartitionIndexes  []int32                   0+
+            # The topic that the coordinator has under this name. Zero: any topic of this name.
+            TopicId           uuid                      1+  tag=0x7000 ignorable
         CoordinatorEpoch      int32                     0+
         TransactionVersion    int8                      2+  ignorable
 

@@ -144,12 +144,24 @@ static void respond_with_results(struct scatter *s)
     request_respond(s->request);
 }
 
+/* Returns the topic that the coordinator means, or NULL. If a deleted topic of the same name took the marker,
+ * the transaction would stay open in the new topic. */
+static const struct image_topic *find_meant_topic(
+    const struct image *image, const struct WriteTxnMarkersRequest_WritableTxnMarkerTopic *in)
+{
+    const struct image_topic *topic = image_topic_by_name(image, in->name);
+
+    if (!topic || uuid_is_zero(in->topic_id))
+        return topic;
+    return uuid_eq(topic->id, in->topic_id) ? topic : NULL;
+}
+
 static void add_topic_partitions(struct scatter *s, enum err refused, const marker_in *marker,
                                  const struct WriteTxnMarkersRequest_WritableTxnMarkerTopic *in,
                                  struct WriteTxnMarkersResponse_WritableTxnMarkerTopicResult *out)
 {
     struct request *r = s->request;
-    const struct image_topic *topic = image_topic_by_name(r->net->image, in->name);
+    const struct image_topic *topic = find_meant_topic(r->net->image, in);
     const struct coordinator_kind *kind = coordinator_kind_by_topic(in->name);
 
     out->name = in->name;

@@ -31,6 +31,7 @@ struct marker_queue {
     struct marker_sender *all;
     struct slice key, topic; /* the topic is the end of the key */
     int32_t partition;
+    struct uuid topic_id;                          /* in the newest image */
     int32_t leader, leader_epoch, partition_epoch; /* in the newest image */
     struct list unsent, sent;                      /* struct ending_partition.link */
 };
@@ -101,7 +102,9 @@ static void queue_follow_image(struct marker_queue *q)
 {
     const struct image_topic *topic = image_topic_by_name(q->all->owner->image, q->topic);
     const struct image_partition *ip = topic ? image_partition(topic, q->partition) : NULL;
-    const bool has_moved = !ip || ip->leader != q->leader || ip->leader_epoch != q->leader_epoch;
+    const bool is_same_partition = ip && uuid_eq(topic->id, q->topic_id);
+    const bool has_moved =
+        !is_same_partition || ip->leader != q->leader || ip->leader_epoch != q->leader_epoch;
 
     if (has_moved || ip->partition_epoch != q->partition_epoch)
         forget_failures(q);
@@ -110,6 +113,7 @@ static void queue_follow_image(struct marker_queue *q)
         list_each_safe (it, &q->sent)
             marker_resend(container_of(it, struct ending_partition, link));
     }
+    q->topic_id = ip ? topic->id : (struct uuid){};
     q->leader = ip ? ip->leader : PARTITION_GONE;
     q->leader_epoch = ip ? ip->leader_epoch : -1;
     q->partition_epoch = ip ? ip->partition_epoch : -1;
@@ -195,6 +199,7 @@ static struct WriteTxnMarkersRequest *build_request(struct arena *a, const struc
             struct slice name = r->markers[i]->topic;
 
             t->name = arena_copy(a, name);
+            t->topic_id = r->markers[i]->queue->topic_id;
             t->partition_indexes.v = &indexes[i];
             for (; i < end && r->markers[i]->topic.p == name.p; i++)
                 t->partition_indexes.v[t->partition_indexes.n++] = r->markers[i]->partition;
@@ -245,8 +250,9 @@ static void send_markers(struct send_queue *from)
     sender_send(request);
 }
 
-/* The marker of a deleted partition counts as written. A partition that only lacks a leader waits for the
- * next image. */
+/* The marker of a deleted partition counts as written: a later partition of that name has no records of the
+ * transaction (README.md, "Topics that are deleted or created again"). A partition that only lacks a leader
+ * waits for the next image. */
 static void on_no_leader(struct send_item *item, enum err why)
 {
     struct marker_queue *q = container_of(item, struct marker_queue, item);

@@ -173,9 +173,10 @@ static int32_t topics_add(struct arena *a, struct AddPartitionsToTxnRequest_AddP
     for (int32_t from = 0, to; from < c->partitions_n; from = to) {
         struct AddPartitionsToTxnRequest_AddPartitionsToTxnTopic *topic = &topics[n++];
 
-        for (to = from; to < c->partitions_n && slice_eq(c->partitions[to].topic, c->partitions[from].topic);)
-            to++;
         topic->name = c->partitions[from].topic;
+        topic->topic_id = c->partitions[from].id.topic_id;
+        for (to = from; to < c->partitions_n && uuid_eq(c->partitions[to].id.topic_id, topic->topic_id);)
+            to++;
         topic->partitions.n = to - from;
         topic->partitions.v = arena_array(a, *topic->partitions.v, to - from);
         for (int32_t i = from; i < to; i++)

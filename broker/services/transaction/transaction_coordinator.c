@@ -6,6 +6,7 @@
 #include "broker/services/transaction/commit_hold.h"
 #include "broker/services/transaction/marker_sender.h"
 #include "metadata/features.h"
+#include "proto/schema/AddPartitionsToTxn.h"
 #include "proto/schema/EndTxn.h"
 
 /* State that the transaction coordinators of one serving loop share. */
@@ -174,6 +175,38 @@ static void on_new_image(void *arg, const struct published *old, const struct pu
     marker_sender_on_new_image(shared->markers);
 }
 
+/* Returns true if the image has the very partitions for which a leader asks, and not just partitions of the
+ * same names. A leader that sends no topic ids is believed. */
+static bool has_leaders_partitions(const struct image *image,
+                                   const struct AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction *in)
+{
+    each (asked, in->topics) {
+        if (uuid_is_zero(asked->topic_id))
+            continue;
+        const struct image_topic *topic = image_topic_by_name(image, asked->name);
+
+        if (!topic || !uuid_eq(topic->id, asked->topic_id))
+            return false;
+        each_value (index, asked->partitions)
+            if (!image_partition(topic, index))
+                return false;
+    }
+    return true;
+}
+
+/* Returns true if the core must not decide the call now. A partition is confirmed to its leader only if this
+ * loop's image has that partition, because the markers follow this image (README.md, "Topics that are deleted
+ * or created again"). After the refusal, the producer retries. */
+static bool intercept_call(struct coordinator *c, struct coordinator_call *call)
+{
+    if (call->request.api == API_AddPartitionsToTxn &&
+        !has_leaders_partitions(c->owner->image, call->request.in)) {
+        coordinator_call_return(call, E_COORDINATOR_LOAD_IN_PROGRESS);
+        return true;
+    }
+    return defer_commit(c, call);
+}
+
 /* ---- the coordinator kind ---- */
 
 static void *open_transactions(struct coordinator *c, uint64_t seed)
@@ -227,7 +260,7 @@ const struct coordinator_kind transaction_coordinator = {
 
     .shared_new = shared_new,
     .adopted = on_new_image,
-    .defer = defer_commit,
+    .defer = intercept_call,
     .start_task = start_ending,
     .cancel_tasks = cancel_endings,
     .stop = stop_marker_sender,

@@ -198,8 +198,8 @@ void client_write_transactions(struct bucket_client *c)
 /* Asks once. Returns true if the coordinator has added the partition to the open transaction. */
 static bool add_lone_partition(struct bucket_client *c, const struct txn_producer *p)
 {
-    struct AddPartitionsToTxnRequest_AddPartitionsToTxnTopic topic = {SLICE(history_topic_name(LONE)),
-                                                                      {&(int32_t){0}, 1}};
+    struct AddPartitionsToTxnRequest_AddPartitionsToTxnTopic topic = {.name = SLICE(history_topic_name(LONE)),
+                                                                      .partitions = {&(int32_t){0}, 1}};
     struct AddPartitionsToTxnRequest *in = caller_in(&c->caller, API_AddPartitionsToTxn);
 
     in->v3_and_below_transactional_id = SLICE(p->id);

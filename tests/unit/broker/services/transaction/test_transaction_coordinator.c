@@ -7,6 +7,7 @@
 #include "proto/schema/FindCoordinator.h"
 #include "proto/schema/InitProducerId.h"
 #include "proto/schema/ListTransactions.h"
+#include "tests/sim/clients/produce_request.h"
 #include "tests/unit/broker/support/node_world.h"
 #include "tests/unit/broker/support/three_nodes_world.h"
 #include "tests/unit/broker/support/transaction_requests.h"
@@ -344,6 +345,137 @@ TEST(transaction_coordinator, next_coordinator_completes_the_commit)
         three_nodes_wait_for_state(&w, next, "CompleteCommit", 5000);
         three_nodes_drop(&w);
     }
+}
+
+/* ---- a topic that is created again while one broker's metadata is behind ---- */
+
+struct recreation {
+    struct three_nodes nodes;
+    int controller, coordinator, leader; /* three different nodes; `leader` has the only replica of "r" */
+    struct txn_producer producer;
+};
+
+static void create_on(struct recreation *r, const char *topic, int node)
+{
+    const void *in = WIRE_BUILD(&r->nodes.requests[r->controller], CreateTopics, .topic = topic,
+                                .brokers = {&(int32_t){node + 1}, 1});
+    const struct CreateTopicsResponse *out = send_and_wait(&r->nodes, r->controller, 5, in);
+
+    CHECK_EQ(out->topics.v[0].error_code, 0);
+    three_nodes_run(&r->nodes, 200);
+}
+
+/* Opens a transaction that has the partition r-0. */
+static void recreation_init(struct recreation *r)
+{
+    struct three_nodes *w = &r->nodes;
+
+    three_nodes_init(w, 1);
+    r->controller = three_nodes_leader(w);
+    r->coordinator = (r->controller + 1) % N;
+    r->leader = (r->controller + 2) % N;
+    create_on(r, "__transaction_state", r->coordinator);
+    create_on(r, "r", r->leader);
+    r->producer = three_nodes_producer(w, r->coordinator);
+    const void *add_r = txn_add_request(&w->requests[r->coordinator], r->producer, "r");
+
+    CHECK_EQ(txn_add_error(send_and_wait(w, r->coordinator, ADD_VERSION, add_r)), 0);
+}
+
+/* Deletes "r" and creates it again. The node `behind` learns of neither until catch_up(). */
+static void recreate_unseen_by(struct recreation *r, int behind)
+{
+    struct three_nodes *w = &r->nodes;
+    const void *in = WIRE_BUILD(&w->requests[r->controller], DeleteTopics, .topic = "r", .version = 5);
+
+    sim_disk_hang(w->sim, behind + 1, "/meta", true);
+    const struct DeleteTopicsResponse *out = send_and_wait(w, r->controller, 5, in);
+
+    CHECK_EQ(out->responses.v[0].error_code, 0);
+    create_on(r, "r", r->leader);
+    CHECK(three_nodes_offset(w, behind) < three_nodes_offset(w, r->controller));
+}
+
+static void catch_up(struct recreation *r, int behind)
+{
+    sim_disk_hang(r->nodes.sim, behind + 1, NULL, true);
+    three_nodes_run(&r->nodes, 500);
+}
+
+/* Writes the transaction's first record, and returns the error code. */
+static int16_t produce_to_r(struct recreation *r)
+{
+    struct wire_request *a = &r->nodes.requests[r->leader];
+    struct ProduceRequest *in = wire_produce_in(a, -1, 5000);
+    const struct batch_sender from = {r->producer.id, r->producer.epoch, .transactional = true};
+
+    in->transactional_id = SLICE("x");
+    wire_produce_add(a, in, SLICE("r"), 0,
+                     wire_batch(&a->arena, &from, &(struct batch_record){.value = SLICE("v")}, 1));
+    return wire_produce_result(send_and_wait(&r->nodes, r->leader, 11, in))->error_code;
+}
+
+static void abort_transaction(struct recreation *r)
+{
+    const void *in = end_of(&r->nodes.requests[r->coordinator], r->producer, false);
+    const struct EndTxnResponse *out = send_and_wait(&r->nodes, r->coordinator, END, in);
+
+    CHECK_EQ(out->error_code, 0);
+}
+
+static int64_t last_stable_offset(struct recreation *r)
+{
+    const void *in = WIRE_BUILD(&r->nodes.requests[r->leader], ListOffsets, .topic = "r",
+                                .timestamp = TIMESTAMP_OF_LATEST, .read_committed = true);
+    const struct ListOffsetsResponse *out = send_and_wait(&r->nodes, r->leader, 7, in);
+
+    return out->topics.v[0].partitions.v[0].offset;
+}
+
+/* A topic that was created again takes a transaction's records only when the coordinator knows the new topic. Until then, the
+ * coordinator could send the marker to the old topic, or skip it when it learns of the deletion. */
+TEST(transaction_coordinator, records_wait_until_the_coordinator_knows_their_topic)
+{
+    struct recreation r;
+
+    recreation_init(&r);
+    recreate_unseen_by(&r, r.coordinator);
+    CHECK_EQ(produce_to_r(&r), err_wire(E_NOT_ENOUGH_REPLICAS));
+    catch_up(&r, r.coordinator);
+    CHECK_EQ(produce_to_r(&r), 0);
+    abort_transaction(&r);
+    three_nodes_wait_for_state(&r.nodes, r.coordinator, "CompleteAbort", 200);
+    CHECK_EQ(last_stable_offset(&r), 2);
+    three_nodes_drop(&r.nodes);
+}
+
+/* A broker that still leads the deleted topic doesn't acknowledge a marker that is meant for the new topic. */
+TEST(transaction_coordinator, a_deleted_topic_takes_no_marker_of_its_successor)
+{
+    struct recreation r;
+
+    recreation_init(&r);
+    recreate_unseen_by(&r, r.leader);
+    abort_transaction(&r);
+    three_nodes_run(&r.nodes, 200);
+    catch_up(&r, r.leader);
+    three_nodes_wait_for_state(&r.nodes, r.coordinator, "CompleteAbort", 1000);
+    CHECK_EQ(last_stable_offset(&r), 1);
+    three_nodes_drop(&r.nodes);
+}
+
+/* A transaction ends as soon as its coordinator learns of the new topic, although the leader has refused the old topic's marker. */
+TEST(transaction_coordinator, a_marker_follows_a_topic_that_is_created_again)
+{
+    struct recreation r;
+
+    recreation_init(&r);
+    recreate_unseen_by(&r, r.coordinator);
+    abort_transaction(&r);
+    three_nodes_run(&r.nodes, 200);
+    catch_up(&r, r.coordinator);
+    three_nodes_wait_for_state(&r.nodes, r.coordinator, "CompleteAbort", 1);
+    three_nodes_drop(&r.nodes);
 }
 
 struct memory_watch {

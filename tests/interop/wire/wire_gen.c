@@ -2,23 +2,8 @@
  *   wire_gen make SEED ROUNDS   writes lines: message, version, hex, JSON (with tabs between), of random values
  *   wire_gen check FILE         reads lines: message, version, hex; each must come back byte for byte */
 #include "broker/request/request.h"
-#include "proto/records/ConfigRecord.h"
-#include "proto/records/NoOpRecord.h"
-#include "proto/records/PartitionChangeRecord.h"
-#include "proto/records/PartitionRecord.h"
-#include "proto/records/TopicRecord.h"
-#include "proto/records/TransactionLog.h"
+#include "proto/field.h"
 #include "proto/schema/BalancerStatus.h"
-#include "proto/schema/BrokerHeartbeat.h"
-#include "proto/schema/BrokerRegistration.h"
-#include "proto/schema/DescribeCluster.h"
-#include "proto/schema/DescribeLogDirs.h"
-#include "proto/schema/Envelope.h"
-#include "proto/schema/Fetch.h"
-#include "proto/schema/InitializeShareGroupState.h"
-#include "proto/schema/KRaftVersionRecord.h"
-#include "proto/schema/ListPartitionReassignments.h"
-#include "proto/schema/SnapshotHeaderRecord.h"
 #include "tests/wire/random.h"
 #include <stdlib.h>
 
@@ -28,113 +13,25 @@ struct tool {
     struct bytes out, json;
 };
 
-static void without_ours_in_record(const struct proto_type *t, void *msg)
-{
-    if (t == &TransactionLogValue_type)
-        ((struct TransactionLogValue *)msg)->last_producer_epoch = -1;
-    if (t == &TopicRecord_type)
-        ((struct TopicRecord *)msg)->owner = SLICE_NULL;
-    if (t == &ConfigRecord_type)
-        ((struct ConfigRecord *)msg)->owner = SLICE_NULL;
-    if (t == &PartitionRecord_type) {
-        ((struct PartitionRecord *)msg)->unclean_epoch = 0;
-        ((struct PartitionRecord *)msg)->owner = SLICE_NULL;
-    }
-    if (t == &PartitionChangeRecord_type)
-        ((struct PartitionChangeRecord *)msg)->unclean_epoch = 0;
-    if (t == &NoOpRecord_type) /* all its fields are ours */
-        proto_defaults(t, msg);
-    if (t == &KRaftVersionRecord_type) {
-        struct KRaftVersionRecord *r = msg;
+enum { OWN_TAG_FIRST = 0x7000 };
 
-        r->servers.n = 0;
-        r->awaited_node_id = -1;
-    }
-    if (t == &SnapshotHeaderRecord_type) {
-        struct SnapshotHeaderRecord *r = msg;
-
-        r->raft_index = r->configuration_index = 0;
-    }
-}
-
-static void without_traffic(struct DescribeLogDirsResponse *r)
-{
-    for (int d = 0; d < r->results.n; d++)
-        for (int i = 0; i < r->results.v[d].topics.n; i++)
-            for (int k = 0; k < r->results.v[d].topics.v[i].partitions.n; k++) {
-                struct DescribeLogDirsResponse_DescribeLogDirsPartition *p =
-                    &r->results.v[d].topics.v[i].partitions.v[k];
-
-                p->bytes_per_second = p->growth = p->measured = 0;
-            }
-}
-
-/* Tagged fields of ours, which Kafka's classes keep but can't name, have their defaults. */
+/* Gives weir's own tagged fields their defaults, because Kafka's classes keep such fields but can't name them. */
 static void without_ours(const struct proto_type *t, void *msg)
 {
-    if (t == &EnvelopeRequest_type)
-        ((struct EnvelopeRequest *)msg)->time_left_ms = -1;
-    if (t == &EnvelopeResponse_type)
-        ((struct EnvelopeResponse *)msg)->visible_from = 0;
-    if (t == &BrokerRegistrationRequest_type)
-        ((struct BrokerRegistrationRequest *)msg)->has_read_metadata = false;
-    if (t == &BrokerRegistrationResponse_type)
-        ((struct BrokerRegistrationResponse *)msg)->previous_epoch_matches = false;
-    if (t == &BrokerHeartbeatRequest_type) {
-        struct BrokerHeartbeatRequest *r = msg;
+    for (const struct proto_field *f = t->fields; f < t->fields + t->n_fields; f++) {
+        void *at = (char *)msg + f->offset;
+        const struct proto_array *array = at;
 
-        r->heartbeat_interval_ms = 0;
-        r->busy = false;
-        r->full_log_dirs.n = r->hanging_log_dirs.n = r->damaged_replicas.n = r->unreachable_leaders.n = 0;
-        r->unverified_replicas.n = r->logs.n = 0;
+        if (f->tag >= OWN_TAG_FIRST && f->tagged.first <= f->tagged.last)
+            memcpy(at, (const char *)t->defaults + f->offset, f->size);
+        else if (f->sub && f->flags & PROTO_ARRAY)
+            for (int32_t i = 0; i < array->n; i++)
+                without_ours(f->sub, (char *)array->v + (size_t)i * f->sub->size);
+        else if (f->sub && !(f->flags & PROTO_POINTER))
+            without_ours(f->sub, at);
+        else if (f->sub && *(proto_pointer *)at)
+            without_ours(f->sub, *(proto_pointer *)at);
     }
-    if (t == &DescribeClusterResponse_type) {
-        struct DescribeClusterResponse *r = msg;
-
-        for (int i = 0; i < r->brokers.n; i++)
-            r->brokers.v[i].broker_epoch = -1;
-    }
-    if (t == &FetchRequest_type) {
-        struct FetchRequest *r = msg;
-
-        r->runs_weir = false;
-        r->reports_consumers = false;
-        for (int i = 0; i < r->topics.n; i++)
-            for (int k = 0; k < r->topics.v[i].partitions.n; k++) {
-                r->topics.v[i].partitions.v[k].owes_epoch = false;
-                r->topics.v[i].partitions.v[k].synced_offset = -1;
-                r->topics.v[i].partitions.v[k].lacks_space = false;
-                r->topics.v[i].partitions.v[k].has_consumers = false;
-            }
-    }
-    if (t == &FetchResponse_type) {
-        struct FetchResponse *r = msg;
-
-        for (int i = 0; i < r->responses.n; i++)
-            for (int k = 0; k < r->responses.v[i].partitions.n; k++) {
-                r->responses.v[i].partitions.v[k].copied_below = -1;
-                r->responses.v[i].partitions.v[k].purged_below = 0;
-                r->responses.v[i].partitions.v[k].has_reached_epoch = false;
-            }
-    }
-    if (t == &DescribeClusterResponse_type)
-        ((struct DescribeClusterResponse *)msg)->schema_registry = SLICE_NULL;
-    if (t == &BrokerHeartbeatResponse_type) {
-        struct BrokerHeartbeatResponse *r = msg;
-
-        r->metadata_max_bytes = r->metadata_offset = r->lease_ms = r->cut_wait = 0;
-    }
-    if (t == &InitializeShareGroupStateRequest_type)
-        ((struct InitializeShareGroupStateRequest *)msg)->owner = SLICE_NULL;
-    if (t == &DescribeLogDirsRequest_type)
-        ((struct DescribeLogDirsRequest *)msg)->with_traffic = false;
-    if (t == &DescribeLogDirsResponse_type)
-        without_traffic(msg);
-    if (t == &ListPartitionReassignmentsRequest_type)
-        ((struct ListPartitionReassignmentsRequest *)msg)->with_balancer = false;
-    if (t == &ListPartitionReassignmentsResponse_type)
-        ((struct ListPartitionReassignmentsResponse *)msg)->balancer = SLICE("");
-    without_ours_in_record(t, msg);
 }
 
 static void make_line(struct tool *w, const struct proto_type *t, int version, struct test_random *r)

@@ -93,9 +93,22 @@ static bool is_running(struct undelete_world *w, int id)
     return w->nodes[id]->io && sim_up(w->s, id) && !w->nodes[id]->stopped;
 }
 
+/* No topic with one replica is created on the weak node, but --accept-loss may put an empty partition there. */
+static bool has_only_replica(const struct undelete_world *w, int id)
+{
+    for (const struct incarnation *t = w->ledger.all; t < w->ledger.all + w->ledger.n; t++)
+        for (int i = 0; i < t->n_partitions && (t->gone_by == STILL || t->is_remembered); i++)
+            if (t->partitions[i].replicas == NODE_BIT(id))
+                return true;
+    return false;
+}
+
+/* Without log.durable, weir promises nothing if a partition's only replica loses its power. */
 static bool draw_power_cut(struct undelete_world *w, int id)
 {
-    return (w->is_durable || id == w->weak_node) && undelete_below(w, 2);
+    const bool is_weak = id == w->weak_node && !has_only_replica(w, id);
+
+    return (w->is_durable || is_weak) && undelete_below(w, 2);
 }
 
 static void crash(struct undelete_world *w, int id)

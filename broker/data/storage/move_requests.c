@@ -1,5 +1,6 @@
 #include "base/whole_file.h"
 #include "broker/data/storage/store_internal.h"
+#include "metadata/kinds/deleted_topics.h"
 
 /* An unfinished copy that was there when the broker started. */
 struct found_copy {
@@ -7,8 +8,9 @@ struct found_copy {
     struct found_copies *all;
     struct move_request request;
     struct pool_job job;
-    int dir;     /* the log directory that has the copy, as an index in log.dirs */
-    char name[]; /* the name of the copy's directory, such as "orders-7.<hex>-future" */
+    struct uuid topic_id; /* of the replica for whose load the copy has waited, or zero */
+    int dir;              /* the log directory that has the copy, as an index in log.dirs */
+    char name[];          /* the name of the copy's directory, such as "orders-7.<hex>-future" */
 };
 
 struct found_copies {
@@ -149,10 +151,12 @@ void found_copies_resume(struct found_copies *all)
 
         list_remove(it);
         all->n_resuming++;
-        if (topic && image_partition(topic, s->index))
+        if (topic && image_partition(topic, s->index)) {
+            f->topic_id = topic->id;
             store_prepare(st, topic, s->index, FOR_READING, call);
-        else
+        } else {
             loop_return(call);
+        }
     }
 }
 
@@ -199,11 +203,15 @@ static void resume_found_move(struct msg *call)
     const bool has_arrived = s && s->dir == f->dir;
     struct open_log *o = has_arrived ? NULL : usable_log(st, s);
     const bool is_kept = st->dirs[f->dir].past.clean || may_have_missing_records(st, f, s);
+    /* The topic was deleted during the load. `s` then belongs to another topic, if it isn't NULL. */
+    const bool is_deleted = !uuid_is_zero(f->topic_id) && image_deleted_topic(st->owner->image, f->topic_id);
 
     if (f->all->stopped) {
         /* Without the clean marker, the next start doesn't take a copy from before a crash for intact. */
         st->dirs[f->dir].close_failed |= !is_kept;
         found_copy_free(call);
+    } else if (is_deleted) {
+        discard_found_copy(call);
     } else if (o && !o->move) {
         f->request = (struct move_request){.dir = f->dir, .store = st, .copy_name = is_kept ? f->name : NULL};
         f->request.call = call_begin(st->owner->loop, call, is_kept ? found_copy_free : discard_found_copy);

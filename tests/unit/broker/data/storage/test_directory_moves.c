@@ -663,6 +663,25 @@ TEST_EACH(directory_moves, the_copy_of_an_offline_replica_stays, UNREADABLE)
     node_world_drop(w);
 }
 
+/* The copy goes with its topic, even if the topic is deleted and created again while the copy waits for its replica's load. */
+TEST(directory_moves, the_copy_of_a_topic_that_is_deleted_during_the_start_is_removed)
+{
+    struct node_world *w = world(18, "replica.alter.log.dirs.io.max.bytes.per.second=200000");
+    char copy[128] = "", replica[64];
+    const int from = crash_during_move(w, copy);
+
+    snprintf(replica, sizeof(replica), "/data/%d/t-0/0", from);
+    sim_disk_hang(w->sim, 1, replica, true);
+    node_world_start(w);
+    CHECK_EQ(node_delete_topic(w, "t"), 0);
+    CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+    sim_disk_hang(w->sim, 1, NULL, true);
+    node_run(w, 5000);
+    CHECK_EQ(sim_file_size(w->sim, 1, copy), -1);
+    CHECK_EQ(trace_count(io_trace(w->whole->io), TR_copy_not_resumed), 0);
+    node_world_drop(w);
+}
+
 static void make_orphaned_copy(struct loop *loop, void *io)
 {
     CHECK_OK(dir_make(io, "/data/0/deleted-0.00000000000000000000000000000001-future"));

@@ -560,7 +560,8 @@ def test_damage_costs_only_the_block_that_verify_names(start_cluster, bucket):
     for pack in objects_of(bucket, cluster, "packs"):
         pack.write_bytes(pack.read_bytes().replace(b"needle", b"noodle"))
 
-    named = re.findall(r"t-0 lacks offsets (\d+ to \d+)", weir("backup", "verify", "--bucket", bucket.url, code=1).stdout)
+    verified = weir("backup", "verify", "--dry-run", "--bucket", bucket.url, code=1)  # otherwise the cluster uploads the block again
+    named = re.findall(r"t-0 lacks offsets (\d+ to \d+)", verified.stdout)
     assert "is damaged" in cluster.weir("restore --yes --topic t --as copy", code=1).stderr
     plan = cluster.weir("restore --yes --topic t --as copy --skip-damaged").stdout
     assert re.findall(r"t-0 loses the offsets (\d+ to \d+)", plan) == named == ["2 to 3"]

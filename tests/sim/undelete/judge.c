@@ -161,11 +161,15 @@ static void judge_placement(struct undelete_ledger *l, const struct reading *r, 
 }
 
 /* docs/guarantees.md: DeleteRecords is durable only with the next checkpoint, so replicas that crash earlier
- * may forget it. Returns true if every witness of an ancestor may have forgotten it, or lost its log. */
+ * may forget it. Returns true if every witness of an ancestor may have forgotten it, or lost its log.
+ * One forgetful witness is enough in an undeleted topic, because its log can win the election against an equal one. */
 static bool may_be_forgotten(const struct reading *r, const struct sent_deletion *d)
 {
     for (const struct incarnation *t = r->topic; t; t = t->parent)
         if (!(t->partitions[r->partition].isr & ~(d->forgetful | t->harmed)))
+            return true;
+    for (const struct incarnation *t = r->topic->parent; t; t = t->parent)
+        if (t->partitions[r->partition].witnesses & d->forgetful)
             return true;
     return __builtin_popcount(d->forgetful) >= 2;
 }

@@ -1,6 +1,7 @@
 """Disks that ignore the case of names, as those of macOS and Windows do. A link from META.PROPERTIES makes a node believe that it has one."""
 from harness import clients
 from harness.wait import until
+from real.single_records import produce
 
 
 def restart_ignoring_case(node):
@@ -22,9 +23,7 @@ def test_an_older_twin_gets_no_directory(node):
         clients.create_topic(node, topic)
     node.weir("produce orders", input="kept\n")
     restart_ignoring_case(node)
-    producer = clients.producer(node, {"message.timeout.ms": 1000})
-    producer.produce("Orders", b"refused")
-    producer.flush(60)
+    assert produce(node, "Orders", b"refused")[0] != 0
     until("the log says why", lambda: "the topic Orders stays offline on this broker" in node.output())
     assert not (node.data / "Orders-0").exists()
     assert node.weir("consume orders", "--from-beginning", "--to-end").stdout == "kept\n"

@@ -52,15 +52,13 @@ static void read_state(struct undelete_ledger *l, struct incarnation *t, const s
         const struct image_partition *p = image_partition(topic, i);
         const uint32_t isr = node_set_of(partition_isr(p));
         const uint32_t listed = node_set_of(partition_last_elr(p));
-        const bool may_shrink = t->partitions[i].may_shrink && isr == t->partitions[i].isr;
 
         if (isr & ~t->partitions[i].isr)
             t->isr_grown_ns = sim_now(l->s);
         t->partitions[i] = (struct last_state){.replicas = node_set_of(partition_replicas(p)),
                                                .isr = isr,
                                                .witnesses = isr | node_set_of(partition_elr(p)) | listed,
-                                               .leader = p->leader,
-                                               .may_shrink = may_shrink};
+                                               .leader = p->leader};
         if (listed && p->leader > 0 && !(listed & NODE_BIT(p->leader)))
             t->partitions[i].witnesses &= ~NODE_BIT(p->leader);
         t->first_epoch = min(t->first_epoch, p->leader_epoch);
@@ -121,8 +119,26 @@ static struct incarnation *add_incarnation(struct undelete_ledger *l, int name, 
     return t;
 }
 
+/* The ledger sees no image between the deletion and a change of the ISR that commits together with it. */
+static void note_last_shrinks(struct undelete_ledger *l, struct incarnation *t, const struct image *image)
+{
+    const struct image_deleted_topic *entry = image_deleted_topic(image, t->id);
+    struct slice rest = entry ? entry->records : SLICE("");
+
+    for (struct meta_record r; deleted_topic_next_record(&rest, &l->arena, &r);) {
+        if (r.type != RECORD_PARTITION || r.partition.index >= t->n_partitions)
+            continue;
+        struct last_state *p = &t->partitions[r.partition.index];
+
+        p->isr &= node_set_of(r.partition.isr);
+        p->witnesses &=
+            node_set_of(r.partition.isr) | node_set_of(r.partition.elr) | node_set_of(r.partition.last_elr);
+    }
+}
+
 static void note_deletion(struct undelete_ledger *l, struct incarnation *t, const struct image *image)
 {
+    note_last_shrinks(l, t, image);
     t->gone_by = image->offset;
     t->deleted_ns = sim_now(l->s);
     t->is_remembered = true;
@@ -189,20 +205,6 @@ static void read_image(struct undelete_ledger *l, const struct image *image)
     l->offset = image->offset;
 }
 
-static void note_shrink_request(struct undelete_ledger *l, struct slice line)
-{
-    if (!memmem(line.p, line.len, "requesting an ISR", strlen("requesting an ISR")))
-        return;
-    for (int name = 0; name < NAMES; name++)
-        for (int i = 0; l->current[name] && i < l->current[name]->n_partitions; i++) {
-            struct last_state *p = &l->current[name]->partitions[i];
-            const char *request = arena_printf(&l->arena, " %s-%d: requesting an ISR of %d ",
-                                               undelete_topic_names[name], i, __builtin_popcount(p->isr) - 1);
-
-            p->may_shrink |= memmem(line.p, line.len, request, strlen(request)) != NULL;
-        }
-}
-
 static void after_event(struct sim_watcher *w)
 {
     struct undelete_ledger *l = container_of(w, struct undelete_ledger, watcher);
@@ -227,7 +229,6 @@ static void read_log_line(struct sim_watcher *w, int node, struct slice line)
 
     static const char not_in_sync[] = "0000000000000000-delete";
 
-    note_shrink_request(l, line);
     if (!memmem(line.p, line.len, news, strlen(news)) ||
         memmem(line.p, line.len, not_in_sync, strlen(not_in_sync)))
         return;

@@ -36,8 +36,6 @@ struct last_state {
     uint32_t replicas, isr, witnesses;
     uint32_t put_away; /* these have kept their logs as being in sync, and have had power since */
     int32_t leader;
-    /* The leader has asked for a smaller ISR. The ledger misses that change if it commits with the deletion. */
-    bool may_shrink;
 };
 
 struct incarnation {

@@ -135,7 +135,7 @@ static bool may_lack_logs(const struct undelete_world *w, const struct incarnati
         const uint32_t intact = p->witnesses & with_files & usable;
         const bool has_sure_log = p->isr & intact & present;
 
-        if (__builtin_popcount(intact) - p->may_shrink < 2 && intact != p->witnesses && !has_sure_log)
+        if (__builtin_popcount(intact) < 2 && intact != p->witnesses && !has_sure_log)
             return true;
     }
     return false;

@@ -185,6 +185,7 @@ static enum result judge_failure(struct attempt *a, const struct command_process
     struct undelete_world *w = a->w;
     const struct incarnation *t = a->deleted;
     const char *why = p->has_ended ? p->last_error : "it doesn't end";
+    const bool doubts_leader = strstr(why, "ends at offset") || strstr(why, "were removed while");
 
     if (strstr(why, "exists again") && !a->replaces && w->ledger.current[a->name]) {
         tally_add(TALLY_undelete_refused_name_taken, 1);
@@ -199,13 +200,13 @@ static enum result judge_failure(struct attempt *a, const struct command_process
         tally_add(TALLY_undelete_refused_too_few_logs, 1);
         return REFUSED;
     }
-    if (strstr(why, "ends at offset") && t->harmed && may_lack_logs(w, t) && !t->is_loss_accepted) {
+    if (doubts_leader && t->harmed && may_lack_logs(w, t) && !t->is_loss_accepted) {
         tally_add(TALLY_undelete_refused_short_log, 1);
         return REFUSED;
     }
     /* The damaged log may have been the only one with the newest records of acks=1, so the refusal is right.
      * But enough logs are intact, so the ledger goes on demanding all committed records. */
-    if (strstr(why, "ends at offset") && t->harmed && !t->gives_up_uncommitted) {
+    if (doubts_leader && t->harmed && !t->gives_up_uncommitted) {
         tally_add(TALLY_undelete_refused_short_log, 1);
         a->deleted->gives_up_uncommitted = true;
         return INTERRUPTED;

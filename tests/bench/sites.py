@@ -51,7 +51,7 @@ class Site(Brokers):
         while self.topics:
             topic = self.topics.pop()
             self.admin.delete_topics([topic], request_timeout=120, operation_timeout=120)[topic].result()
-            self.nodes[0].weir("topics", "purge", topic, "--yes", code=None)  # Kafka and weir 0.4.0 keep no deleted topics
+            self.weir("topics purge", topic, "--yes", code=None)  # Kafka and weir 0.4.0 keep no deleted topics
             until(f"the files of {topic} are gone", lambda: not any(any(node.dir.glob(f"*/{topic}-[0-9]*")) for node in self.nodes))
 
     def load_command(self, mode, topic, **settings):

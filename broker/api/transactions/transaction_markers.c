@@ -144,8 +144,9 @@ static void respond_with_results(struct scatter *s)
     request_respond(s->request);
 }
 
-/* Returns the topic that the coordinator means, or NULL. If a deleted topic of the same name took the marker,
- * the transaction would stay open in the new topic. */
+/* Returns the marker's topic, or NULL if this broker has another topic under that name. For example, this broker
+ * may still have a topic that was deleted and created again. If the old topic took the marker, the transaction
+ * would stay open in the new topic. */
 static const struct image_topic *find_meant_topic(
     const struct image *image, const struct WriteTxnMarkersRequest_WritableTxnMarkerTopic *in)
 {

@@ -39,8 +39,8 @@ struct repair_status {
     enum replica_damage reported; /* the last report to the controller */
     /* Whether that report is known to have arrived. This is the only field that the core changes. */
     enum { REPORT_NEW, REPORT_AWAITED, REPORT_DELIVERED } delivery;
-    /* The highest offset at which the damage has blocked a follower, in the last leader epoch in which it has
-     * blocked any. The offset is 0 if that has never happened. */
+    /* The highest offset at which damage has blocked a follower's fetch, or 0 if no fetch was ever blocked. Only
+     * the newest leader epoch with such a fetch counts. */
     struct {
         int32_t leader_epoch;
         int64_t offset;

@@ -18,12 +18,12 @@ enum { REPEAT_MS = 2000 };
 /* Lists the log's damaged ranges that reach the high watermark or lie beyond it. An unverified log may have its
  * end only from the name of an empty file. So the offsets after its last batch count as damaged.
  *
- * The list may be too short for all ranges, above all if the high watermark was lost. The election takes the
- * offsets that aren't listed for good ones, so the list keeps two ranges:
- * - The range that has blocked the furthest follower. Otherwise a leader that has given way because of that
- *   range would be elected again, without end. The follower can supply the earlier ranges.
+ * A report has room for only SUMMARY_DAMAGE_MAX ranges, and the election counts all other offsets as intact. A log
+ * that has lost its high watermark often has more ranges. The report then always includes these two:
+ * - The highest range that has blocked a follower. A leader gives way because of such a range, and would be
+ *   elected again and again if its report hid that range. The follower can repair the ranges before that one.
  * - The last range, which shows whether the log's end can be read.
- * Merging ranges would be unsafe, because the good records between them may be the last copies. */
+ * The ranges aren't merged, because the intact records between two ranges may be the only copies. */
 static void summarize_damage(const struct partitions *ps, const struct partition *p, struct log_summary *out)
 {
     const int64_t blocked_at = p->repair ? p->repair->blocked.offset : 0;

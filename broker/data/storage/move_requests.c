@@ -8,7 +8,7 @@ struct found_copy {
     struct found_copies *all;
     struct move_request request;
     struct pool_job job;
-    struct uuid topic_id; /* of the replica for whose load the copy has waited, or zero */
+    struct uuid topic_id; /* the copy's topic when the broker started; zero if there was none */
     int dir;              /* the log directory that has the copy, as an index in log.dirs */
     char name[];          /* the name of the copy's directory, such as "orders-7.<hex>-future" */
 };
@@ -203,7 +203,7 @@ static void resume_found_move(struct msg *call)
     const bool has_arrived = s && s->dir == f->dir;
     struct open_log *o = has_arrived ? NULL : usable_log(st, s);
     const bool is_kept = st->dirs[f->dir].past.clean || may_have_missing_records(st, f, s);
-    /* The topic was deleted during the load. `s` then belongs to another topic, if it isn't NULL. */
+    /* The topic may have been deleted while its replica was loading. `s` is then NULL, or a new topic's replica. */
     const bool is_deleted = !uuid_is_zero(f->topic_id) && image_deleted_topic(st->owner->image, f->topic_id);
 
     if (f->all->stopped) {

@@ -250,9 +250,9 @@ static void send_markers(struct send_queue *from)
     sender_send(request);
 }
 
-/* The marker of a deleted partition counts as written: a later partition of that name has no records of the
- * transaction (README.md, "Topics that are deleted or created again"). A partition that only lacks a leader
- * waits for the next image. */
+/* A deleted partition needs no marker, so its marker counts as written. If the topic is created again, the new
+ * topic has none of this transaction's records (rule 1 under "Topics that are deleted or created again" in
+ * README.md). A partition that exists, but has no leader, waits for the next metadata image. */
 static void on_no_leader(struct send_item *item, enum err why)
 {
     struct marker_queue *q = container_of(item, struct marker_queue, item);

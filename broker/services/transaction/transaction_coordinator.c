@@ -175,8 +175,8 @@ static void on_new_image(void *arg, const struct published *old, const struct pu
     marker_sender_on_new_image(shared->markers);
 }
 
-/* Returns true if the image has the very partitions for which a leader asks, and not just partitions of the
- * same names. A leader that sends no topic ids is believed. */
+/* Returns true if the coordinator's image has each partition for which a leader asks, under the same topic id.
+ * A leader that runs Kafka or weir 0.4.0 sends no topic ids, so its topics aren't checked. */
 static bool has_leaders_partitions(const struct image *image,
                                    const struct AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction *in)
 {
@@ -194,9 +194,9 @@ static bool has_leaders_partitions(const struct image *image,
     return true;
 }
 
-/* Returns true if the core must not decide the call now. A partition is confirmed to its leader only if this
- * loop's image has that partition, because the markers follow this image (README.md, "Topics that are deleted
- * or created again"). After the refusal, the producer retries. */
+/* Returns true if the call was refused or put off here, so that the core must not decide the call now. A leader
+ * is refused while this loop's image lacks the leader's topic, because the markers would miss that topic
+ * (README.md, "Topics that are deleted or created again"). The producer then retries. */
 static bool intercept_call(struct coordinator *c, struct coordinator_call *call)
 {
     if (call->request.api == API_AddPartitionsToTxn &&

@@ -15,7 +15,7 @@ struct tool {
 
 enum { OWN_TAG_FIRST = 0x7000 };
 
-/* Gives weir's own tagged fields their defaults, because Kafka's classes keep such fields but can't name them. */
+/* Resets the tagged fields that only weir has. Kafka's classes leave such fields out of their JSON, so the comparison would fail. */
 static void without_ours(const struct proto_type *t, void *msg)
 {
     for (const struct proto_field *f = t->fields; f < t->fields + t->n_fields; f++) {

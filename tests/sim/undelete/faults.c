@@ -93,7 +93,8 @@ static bool is_running(struct undelete_world *w, int id)
     return w->nodes[id]->io && sim_up(w->s, id) && !w->nodes[id]->stopped;
 }
 
-/* No topic with one replica is created on the weak node, but --accept-loss may put an empty partition there. */
+/* Returns true if the node has the only replica of some partition. The scenario creates no such partition on the weak node. But if all
+ * logs of a partition are gone, `undelete --accept-loss` creates the partition anew on any node. */
 static bool has_only_replica(const struct undelete_world *w, int id)
 {
     for (const struct incarnation *t = w->ledger.all; t < w->ledger.all + w->ledger.n; t++)

@@ -162,7 +162,8 @@ static void judge_placement(struct undelete_ledger *l, const struct reading *r, 
 
 /* docs/guarantees.md: DeleteRecords is durable only with the next checkpoint, so replicas that crash earlier
  * may forget it. Returns true if every witness of an ancestor may have forgotten it, or lost its log.
- * One forgetful witness is enough in an undeleted topic, because its log can win the election against an equal one. */
+ * If the topic was undeleted, one witness that has forgotten the deletion is enough. The election doesn't prefer a higher start offset, so
+ * that witness may become the leader. */
 static bool may_be_forgotten(const struct reading *r, const struct sent_deletion *d)
 {
     for (const struct incarnation *t = r->topic; t; t = t->parent)

@@ -119,7 +119,7 @@ static struct incarnation *add_incarnation(struct undelete_ledger *l, int name, 
     return t;
 }
 
-/* The ledger sees no image between the deletion and a change of the ISR that commits together with it. */
+/* An ISR may shrink in the same commit as the topic's deletion, so that no image shows the smaller ISR. The deleted topic's entry has it. */
 static void note_last_shrinks(struct undelete_ledger *l, struct incarnation *t, const struct image *image)
 {
     const struct image_deleted_topic *entry = image_deleted_topic(image, t->id);

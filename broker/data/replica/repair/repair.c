@@ -458,8 +458,9 @@ static void repair_alert_leader(struct partition *p)
     schedule_attempt(damaged_of(p));
 }
 
-/* Remembers how far the followers have got, for the log's report to the next election (leaderless.c). What a
- * follower had in an earlier leader epoch may be gone. */
+/* Remembers the highest offset at which damage has blocked a follower, so that summarize_damage() in leaderless.c
+ * reports that damage to the next election. An offset from an earlier leader epoch is replaced, because the
+ * follower may have truncated its log since. */
 static void note_blocked_offset(struct damaged_replica *d, int64_t offset)
 {
     const int32_t epoch = d->partition->rep.leader_epoch;

@@ -501,8 +501,8 @@ static void damage_scattered_batches(struct cluster *c, const char *batches)
     three_nodes_remove_files(&c->nodes, 0, "replication-offset-checkpoint");
 }
 
-/* The longest log has more damaged ranges than a report lists, some of them among uncommitted records. The intact witness takes over, and
- * both replicas end up with all records before that damage. */
+/* The longest log has more damaged ranges than its report can list, and some of that damage is in uncommitted records. The intact replica
+ * becomes the leader. In the end, both replicas have every record before the first damaged uncommitted record. */
 TEST_EACH(replica_repair, much_damage_does_not_keep_an_intact_witness_from_leading, SCATTERED_DAMAGE)
 {
     const char *uncommitted = strchr(row->batches, '|') + 1;

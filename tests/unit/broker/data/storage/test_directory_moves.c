@@ -663,8 +663,9 @@ TEST_EACH(directory_moves, the_copy_of_an_offline_replica_stays, UNREADABLE)
     node_world_drop(w);
 }
 
-/* The copy goes with its topic, even if the topic is deleted and created again while the copy waits for its replica's load. */
-TEST(directory_moves, the_copy_of_a_topic_that_is_deleted_during_the_start_is_removed)
+/* A crash has left the unfinished copy of a move. The broker removes that copy if the topic is deleted and created again while the broker
+ * is still loading the replica. */
+TEST(directory_moves, deleting_a_topic_during_the_start_removes_its_unfinished_copy)
 {
     struct node_world *w = world(18, "replica.alter.log.dirs.io.max.bytes.per.second=200000");
     char copy[128] = "", replica[64];

@@ -432,8 +432,8 @@ static int64_t last_stable_offset(struct recreation *r)
     return out->topics.v[0].partitions.v[0].offset;
 }
 
-/* A topic that was created again takes a transaction's records only when the coordinator knows the new topic. Until then, the
- * coordinator could send the marker to the old topic, or skip it when it learns of the deletion. */
+/* A topic that was created again takes a transaction's records only when the coordinator knows the new topic. Otherwise the
+ * new topic might never get the transaction's marker. */
 TEST(transaction_coordinator, records_wait_until_the_coordinator_knows_their_topic)
 {
     struct recreation r;
@@ -465,7 +465,7 @@ TEST(transaction_coordinator, a_deleted_topic_takes_no_marker_of_its_successor)
 }
 
 /* A transaction ends as soon as its coordinator learns of the new topic, although the leader has refused the old topic's marker. */
-TEST(transaction_coordinator, a_marker_follows_a_topic_that_is_created_again)
+TEST(transaction_coordinator, a_transaction_ends_once_its_coordinator_knows_the_new_topic)
 {
     struct recreation r;
 

@@ -24,6 +24,19 @@ def run(*command, code=0, input="", timeout=LIMIT, **options):
     return done
 
 
+def pause(pid):
+    """Returns when the process runs no more code. After SIGSTOP alone, its other threads work on until the kernel has scheduled the thread
+    that takes the signal. A thread that waits for a disk, which has the state D, stops when its call returns."""
+    def is_running(thread):
+        try:
+            return (thread / "stat").read_text().rpartition(")")[2].split()[0] in "RS"
+        except (FileNotFoundError, ProcessLookupError):
+            return False
+
+    os.kill(pid, signal.SIGSTOP)
+    until(f"process {pid} has stopped", lambda: not any(map(is_running, Path(f"/proc/{pid}/task").glob("*"))))
+
+
 class Process:
     """A program with a directory of its own, in which the file `output` collects what it prints. It can be killed and started again. It is
     killed at the end of the test, and the test fails if it has ever crashed."""
@@ -58,7 +71,7 @@ class Process:
         return self.popen is not None and self.popen.poll() is None
 
     def pause(self):
-        self.popen.send_signal(signal.SIGSTOP)
+        pause(self.pid)
         self.paused = True
 
     def resume(self):

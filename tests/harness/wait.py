@@ -15,6 +15,7 @@ def until(what, check, seconds=LIMIT, ignore=(), state=None, longest_pause=0.1):
         except ignore as e:
             error = e
         if time.monotonic() > end:
-            raise AssertionError(f"waited {seconds} s for this: {what}" + (f"\n{state()}" if state else "")) from error
+            # CI's summary has only the first line of this message.
+            raise AssertionError(f"waited {seconds} s for this: {what}" + (f"; found: {state()}" if state else "")) from error
         time.sleep(pause)
         pause = min(pause * 1.5, longest_pause)

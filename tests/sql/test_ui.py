@@ -14,6 +14,7 @@ from harness import clients
 from harness.cluster import Cluster
 from harness.node import BROKER, COMBINED, Node, weir
 from harness.ports import free_port
+from harness.process import pause
 from harness.wait import LIMIT, until
 from sql.support import NUMBERS, Ui
 
@@ -211,7 +212,7 @@ def test_a_command_ends_with_its_connection_or_its_server(ui, sql, cause):
 def test_a_command_that_hangs_is_killed(ui):
     with ui.request("/api/sql", MANY_ROWS) as response:
         next_event(response, "row")
-        os.kill(ui.children()[0], signal.SIGSTOP)
+        pause(ui.children()[0])
     until("the command has ended", lambda: not ui.children())
 
 
@@ -257,7 +258,7 @@ def test_a_worker_that_fails_or_is_killed_is_replaced(ui):
 def test_a_worker_that_hangs_holds_up_no_other_request(ui):
     ui.call("topics")
     [worker] = ui.children()
-    os.kill(worker, signal.SIGSTOP)
+    pause(worker)
     with ui.request("/api/topics") as held:
         assert len(ui.call("topics")[0]) == 1
         os.kill(worker, signal.SIGCONT)

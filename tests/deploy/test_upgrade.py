@@ -140,6 +140,7 @@ def test_last_release_is_upgraded_and_can_be_brought_back(old_package, old_libra
     new_features.check_kept(machines)
     cluster.change_to(package)
     new_features.check_kept(machines)
+    new_features.check_after_the_second_upgrade(machines)
     assert cluster.level() == 0
     new_features.raise_levels_and_use(machines)
     cluster.wait_progress()

@@ -32,6 +32,7 @@ CONFIGS = ["--user billing --add-config SCRAM-SHA-512=[password=secret]", "--use
            "--user former --delete-config SCRAM-SHA-256", "--client-defaults --add-config request_percentage=10000",
            "--ip 192.0.2.1 --add-config connection_creation_rate=10", "--broker-defaults --add-config max.connections.per.ip=1000",
            "--broker 1 --add-config log.cleaner.threads=2", "--group billing --add-config consumer.heartbeat.interval.ms=6000",
+           "--broker-defaults --add-config client.rack.ranges=192.0.2.0/24=zone-a", "--topic payments --add-config deletion.protection.enable=true",
            "--group workers --add-config share.auto.offset.reset=earliest", "--client-metrics producers --add-config interval.ms=60000"]
 ACLS = ["--add --allow-principal User:billing --consumer --topic orders --group billing",
         "--add --deny-principal User:audit --deny-host 192.0.2.1 --operation Read --topic pay --resource-pattern-type prefixed",
@@ -48,7 +49,7 @@ SETTINGS = ["log.retention.ms=-1", "offsets.retention.minutes=100000000", "offse
             f"group.streams.session.timeout.ms={SESSION_MS}", f"group.streams.max.session.timeout.ms={SESSION_MS}",
             "group.streams.initial.rebalance.delay.ms=0", "share.coordinator.state.topic.num.partitions=2",
             "delegation.token.secret.key=secret", f"delegation.token.expiry.time.ms={CENTURY_MS}",
-            f"delegation.token.max.lifetime.ms={CENTURY_MS}", "sasl.enabled.mechanisms=PLAIN",
+            f"delegation.token.max.lifetime.ms={CENTURY_MS}", f"deleted.topic.retention.ms={CENTURY_MS}", "sasl.enabled.mechanisms=PLAIN",
             "listener.name.sasl_plaintext.plain.sasl.jaas.config="
             'org.apache.kafka.common.security.plain.PlainLoginModule required user_alice="alice";',
             "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"]
@@ -84,7 +85,8 @@ def records_of(node, topic, partition):
 
 
 def observe(node):
-    """What clients see of a node. The outputs of the commands have Kafka's format, so they stay the same from version to version."""
+    """What clients see of a node. The outputs of the commands have Kafka's format, so they stay the same from version to version.
+    An older release's archive lacks what that release didn't have."""
     topics = {name: topic for name, topic in clients.topics(node).items() if not name.startswith("__")}
     seen = {f"{name}-{index}": records_of(node, name, index) for name, topic in topics.items() for index in topic.partitions}
     for command in ("topics --describe --exclude-internal", "acls --list", "cluster cluster-id", "consumer-groups --list",
@@ -96,6 +98,7 @@ def observe(node):
     group = clients.consumer(node, {"group.id": "billing"})
     seen["offsets"] = [place.offset for place in group.committed([TopicPartition("orders", i) for i in range(2)], LIMIT)]
     group.close()
+    seen["deleted topics"] = [topic["topic"] for topic in node.json("topics list-deleted")]
     tokens = node.call_as_alice("DescribeDelegationToken", 3, Owners=None)["Tokens"]
     seen["tokens"] = [[token["TokenId"], token["Hmac"].hex(), token["ExpiryTimestamp"]] for token in tokens]
     seen["owned by alice"] = sorted(json.loads(line)["name"] for line in node.weir("accounts --user alice --json").stdout.splitlines())
@@ -135,19 +138,29 @@ def fill_as_alice(node):
                        ActiveTasks=[], StandbyTasks=[], WarmupTasks=[])
 
 
+def delete_topics(node):
+    """Each topic has its name as a record, and a group of that name has read the record."""
+    for topic in "purged", "undeleted", "regretted":
+        clients.create_topic(node, topic)
+        node.weir(f"produce --topic {topic}", input=f"{topic}\n")
+        node.weir(f"consume --topic {topic} --group {topic} --from-beginning --max-messages 1")
+        node.weir("topics delete", topic)
+    node.weir("topics purge purged --yes")
+    node.weir("topics undelete undeleted")
+
+
 def fill(node):
-    clients.create_topic(node, "deleted")
+    delete_topics(node)
     clients.create_topic(node, "orders", 2, config={"index.interval.bytes": "64", "segment.ms": "1"})
     clients.create_topic(node, "prices", config={"cleanup.policy": "compact", "segment.ms": "1", "min.cleanable.dirty.ratio": "0"})
     clients.create_topic(node, "payments")
-    node.weir("topics", "--delete", "--topic", "deleted")
     for codec in CODECS:
         producer = clients.producer(node, {"compression.type": codec, "enable.idempotence": True})
         for number in range(8):
             producer.produce("orders", f"{codec} " * 20, f"order {number}", number % 2, headers={"codec": codec})
         producer.produce("prices", codec, "tea")
         producer.flush(LIMIT)
-    until("prices is compacted", lambda: len(records_of(node, "prices", 0)) == 2)
+    until("prices is compacted", lambda: len(records_of(node, "prices", 0)) == 2, state=lambda: (records_of(node, "prices", 0), node.tail()))
     deletion = node.dir / "deletion.json"
     deletion.write_text(json.dumps({"version": 1, "partitions": [{"topic": "orders", "partition": 1, "offset": 5}]}))
     node.weir("delete-records", "--offset-json-file", deletion)

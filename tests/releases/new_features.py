@@ -1,5 +1,7 @@
 """What tests/deploy/test_upgrade.py does after the upgrade from 0.4.0, and expects to find after going back and upgrading again.
-0.5.0 stores nothing new. But its registry's records lack members that 0.4.0 writes, so the old release has to serve those records."""
+0.5.0 stores deleted and undeleted topics, and settings that 0.4.0 doesn't know. Its registry's records lack members that 0.4.0 writes."""
+import json
+
 from deploy.machines import SHARED
 from harness import clients
 from harness.wait import until
@@ -11,6 +13,8 @@ BUCKET = f"{SHARED}/weir"
 SCHEMA = {"schema": '"string"'}
 RULES = {"domainRules": [{"name": "short", "kind": "CONDITION", "mode": "WRITE", "type": "CEL", "disabled": False}]}
 OWNED = {"defaultMetadata": {"properties": {"owner": "billing"}}}
+RECORDS = "a\nb\nc\n"
+RACK_RANGES = "client.rack.ranges=192.0.2.0/24=zone-a"
 
 
 def configure(machines):
@@ -34,8 +38,25 @@ def verify_a_new_point(machines):
     machines[0].sh("weir backup verify")
 
 
+def read_topic(machines, topic):
+    return machines.weir("consume", "--topic", topic, "--from-beginning", "--max-messages", RECORDS.count("\n"))
+
+
+def delete_and_undelete(machines):
+    """The topic `undeleted` comes back with its group's offset, and the brokers keep the files of `regretted`."""
+    for topic in "undeleted", "regretted":
+        clients.create_topic(machines, topic, replicas=3)
+        machines.weir("produce", "--topic", topic, input=RECORDS)
+        machines.weir("consumer-groups", "--reset-offsets", "--group", topic, "--topic", topic, "--to-offset", 2, "--execute")
+        machines.weir("topics", "delete", topic)
+    machines.weir("topics", "undelete", "undeleted")
+
+
 def use(machines):
     """Uses what needs no new feature level."""
+    delete_and_undelete(machines)
+    machines.weir("configs", "--alter", "--broker-defaults", "--add-config", RACK_RANGES)
+    clients.create_topic(machines, "ledger", replicas=3, config={"deletion.protection.enable": "true"})
     assert registry_of(machines).register("names-value", SCHEMA) == 1
     assert registry_of(machines).call("PUT", "/config/ruled-value", {"defaultRuleSet": RULES})[0] == 200
     assert registry_of(machines).register("ruled-value", SCHEMA) == 2
@@ -45,11 +66,25 @@ def use(machines):
 
 
 def check_kept(machines):
+    assert read_topic(machines, "undeleted") == RECORDS
+    [group] = json.loads(machines.weir("consumer-groups", "--describe", "--group", "undeleted", "--json"))
+    assert [partition["currentOffset"] for partition in group["partitions"]] == [2]
+    assert "regretted" not in clients.topics(machines)
+    machines.weir("produce", "--topic", "ledger", input=RECORDS)
     assert registry_of(machines).get("/config/owned-value")[1]["defaultMetadata"] == OWNED["defaultMetadata"]
     assert registry_of(machines).get("/schemas/ids/2")[1]["ruleSet"] == RULES
     assert registry_of(machines).get("/subjects/names-value/versions/1")[1]["schema"] == SCHEMA["schema"]
     assert "confluent.value.schema.validation=true" in machines.weir("configs", "--describe", "--topic", "names")
     verify_a_new_point(machines)
+
+
+def check_after_the_second_upgrade(machines):
+    """The settings hold again. The old release has removed the files of `regretted`, which must not come back as an empty topic."""
+    assert RACK_RANGES in machines.weir("configs", "--describe", "--broker-defaults")
+    machines.weir("topics", "delete", "ledger", code=1)
+    assert read_topic(machines, "ledger") == RECORDS
+    machines.weir("topics", "undelete", "regretted", code=1)
+    assert "regretted" not in clients.topics(machines)
 
 
 def raise_levels_and_use(machines):

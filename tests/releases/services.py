@@ -25,6 +25,8 @@ QUERIES = """
 CREATE STREAM placed WITH (KAFKA_TOPIC = 'orders', VALUE_FORMAT = 'AVRO');
 CREATE TABLE totals WITH (VALUE_FORMAT = 'JSON') AS SELECT customer, COUNT(*) AS n FROM placed GROUP BY customer;
 """
+# If they are repeated 30 times, these statements make the catalog's history so long that it gets a snapshot.
+WIDE_TYPE = f"CREATE TYPE wide AS STRUCT<{', '.join(f'field_{i} INT' for i in range(800))}>; DROP TYPE wide;"
 
 
 def new_node(directory, bucket):
@@ -72,8 +74,10 @@ def fill(node):
     assert registry.code("DELETE", "/subjects/deleted-value") == registry.code("PUT", "/config/orders-value", {"compatibility": "FULL"}) == 200
     clients.create_topic(node, "orders", config={"confluent.value.schema.validation": "true", "balancer.enable": "false"})
     server = Server(node.dir / "sql", node)
-    Caller(server).ksql(QUERIES)
+    for statements in QUERIES, *[WIDE_TYPE] * 30:
+        Caller(server).ksql(statements)
     server.stop()
+    assert any(b'{"snapshot":' in segment.read_bytes() for segment in node.data.glob("*-catalog-0/*.log"))
     order_and_count(node, expected_count=1)
 
 

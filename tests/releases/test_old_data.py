@@ -18,7 +18,12 @@ def test_node_serves_the_data_of_a_release_and_adds_to_it(tmp_path, archive, end
     node = data.NodeWithLogin(tmp_path / "node", data.SETTINGS)
     (tmp_path / ending).rename(node.data)
     expected = json.loads((tmp_path / f"{ending}.json").read_text())
-    assert data.observe(node.start()) == expected
+    seen = data.observe(node.start())
+    assert {key: seen[key] for key in expected} == expected
+    assert seen.keys() - expected.keys() <= {"deleted topics"}
+    for topic in seen["deleted topics"]:
+        node.weir("topics undelete", topic)
+        assert [record[3] for record in data.records_of(node, topic, 0)] == [topic]
     node.weir("scrub")
     data.write_in_transactions(node, ["aborted", "new"])
     assert [record[3] for record in data.records_of(node, "payments", 0)] == [record[3] for record in expected["payments-0"]] + ["new"]

@@ -10,10 +10,10 @@ from urllib.request import ProxyHandler, build_opener
 
 import pytest
 
-from harness import clients, wire
+from harness import ROOT, clients, wire
 from harness.cleanup import at_end
 from harness.load import PARTITIONS, Load, end_and_check
-from harness.node import Brokers, weir
+from harness.node import WEIR, Brokers, weir
 from harness.ports import free_port_range
 from harness.wait import LIMIT, until
 from schemas.connections import Client
@@ -58,6 +58,18 @@ def test_a_secure_lab_serves_the_user_admin_and_can_be_rolled(tmp_path, nodes):
     printed = lab.run("roll", "--nodes", nodes).stdout
     assert printed.endswith("The rolling restart is complete.\n") and re.search(r"the port \d+, and will run /.*/weir\.", printed)
     assert lab.weir("status", *as_admin).stdout.startswith(f"OK: {nodes} of {nodes} broker")
+
+
+def test_the_authority_of_a_lab_can_be_replaced(tmp_path):
+    """With the commands of docs/security.md. After each step, the login file in the lab's directory works."""
+    lab = Lab(tmp_path / "lab", 3, "--nodes", 3, "--secure", "--set", "quorum.election.ms=2000")
+    old_login = shutil.copy(lab.dir / "client.properties", tmp_path)
+    shutil.copy(lab.dir / "authority.pem", tmp_path)
+    restart = re.search(r"RESTART='(cp authority.pem lab/.*)'", (ROOT / "docs/security.md").read_text())[1].replace("weir ", f"{WEIR} ")
+    for step in "add", "switch", "finish":
+        lab.weir(f"authority {step}", "--exec", restart, cwd=tmp_path, timeout=3 * LIMIT)
+        lab.weir("topics --list", "-c", lab.dir / "client.properties")
+    lab.weir("topics --list", "-c", old_login, code=1)
 
 
 def test_lab_starts_kills_pauses_and_stops_nodes(lab):

@@ -406,25 +406,54 @@ static bool copy_authority(struct lab *lab, const struct lab_node *n)
     return !err;
 }
 
-/* The nodes format their directories themselves, as all nodes with cluster.nodes or cluster.join do. */
-bool lab_create_secure(struct lab *lab, int n, uint16_t port, const struct flag_value *sets)
+/* Writes the files with which clients log in, for the lab's authority. A new lab also gets its authority. */
+static bool prepare_login_files(struct lab *lab)
 {
-    struct arena *a = &lab->t->arena;
     struct presets_error error = {0};
     const struct secured_node shared = {.io = lab->t->io,
-                                        .arena = a,
+                                        .arena = &lab->t->arena,
                                         .error = &error,
                                         .dir = lab->dir,
                                         .hosts = "IP:127.0.0.1",
                                         .writes = true};
     struct secured secured;
-    const char *voters = "";
 
     if (!secured_prepare(&shared, &secured)) {
         tool_fail(lab->t, "%s", error.text);
         return false;
     }
     lab->client = secured.client;
+    return true;
+}
+
+/* Makes the authority with which this node is about to start the lab's own, because `weir authority` may have
+ * replaced the node's file. The other nodes accept the resulting login, if they are at most one step away.
+ * If the node's file is missing or damaged, the node reports that itself. */
+static bool adopt_authority(struct lab *lab, const struct lab_node *n)
+{
+    struct tool *t = lab->t;
+    const char *path = arena_printf(&t->arena, "%s/data/" SECURED_AUTHORITY_FILE, n->dir);
+    struct bytes text = {.heap = t->heap};
+    struct authorities parsed;
+    enum err err = E_OK;
+
+    if (whole_file_read(t->io, path, AUTHORITY_BYTES_MAX, &text) == E_OK &&
+        authorities_parse(&t->arena, bytes_slice(&text), &parsed))
+        err = whole_file_replace_private(t->io, lab->dir, SECURED_AUTHORITY_FILE, bytes_slice(&text));
+    bytes_drop(&text);
+    if (err)
+        tool_fail(t, "%s can't be copied to %s: %s", path, lab->dir, err_text(err));
+    return !err && prepare_login_files(lab);
+}
+
+/* The nodes format their directories themselves, as all nodes with cluster.nodes or cluster.join do. */
+bool lab_create_secure(struct lab *lab, int n, uint16_t port, const struct flag_value *sets)
+{
+    struct arena *a = &lab->t->arena;
+    const char *voters = "";
+
+    if (!prepare_login_files(lab))
+        return false;
     for (int i = 0; i < n && i < LAB_VOTERS; i++)
         voters = arena_printf(a, "%s%s127.0.0.1:%d", voters, i ? "," : "", port + 2 * i + 1);
     for (int i = 0; i < n; i++) {
@@ -495,6 +524,8 @@ bool lab_node_start(struct lab *lab, struct lab_node *n)
                    n->id);
         return false;
     }
+    if (lab->client && !adopt_authority(lab, n))
+        return false;
     const char *exit_with =
         n->exit_with ? arena_printf(&t->arena, "--exit-with=%d", (int)n->exit_with) : NULL;
     char *weir[] = {(char *)n->program, "server", "--config", (char *)n->settings, (char *)exit_with, NULL};

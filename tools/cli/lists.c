@@ -30,6 +30,9 @@ static void brackets_strip(struct arena *a, struct property *p)
         p->value = arena_str(a, slice_of(p->value + 1, len - 2));
 }
 
+static const char NAME_CHARACTERS[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-$";
+static const char USE_BRACKETS[] = " (put a value with commas in brackets: name=[a,b])";
+
 bool properties_parse_inline(struct arena *a, const char *text, struct properties *out, struct bytes *why)
 {
     *out = (struct properties){0};
@@ -39,9 +42,12 @@ bool properties_parse_inline(struct arena *a, const char *text, struct propertie
         struct property p;
 
         if (!property_parse(a, one, &p)) {
-            bytes_printf(why, "--add-config takes name=value, not \"%s\"", one);
-            if (out->n)
-                bytes_printf(why, " (put a value with commas in brackets: name=[a,b])");
+            bytes_printf(why, "--add-config takes name=value, not \"%s\"%s", one, out->n ? USE_BRACKETS : "");
+            return false;
+        }
+        /* Kafka's tool refuses such a name too. It is often an element of a list that lacks its brackets. */
+        if (p.name[strspn(p.name, NAME_CHARACTERS)]) {
+            bytes_printf(why, "\"%s\" can't be the name of a setting%s", p.name, out->n ? USE_BRACKETS : "");
             return false;
         }
         brackets_strip(a, &p);

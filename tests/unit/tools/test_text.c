@@ -110,6 +110,20 @@ static struct props props_new(void)
     return w;
 }
 
+/* A list of address ranges without brackets is refused. Its second range would otherwise become a setting of its own. */
+TEST(properties, an_address_range_is_no_name)
+{
+    struct props w = props_new();
+
+    CHECK(
+        !properties_parse_inline(&w.arena, "client.rack.ranges=10.0.0.0/20=a,10.0.16.0/20=b", &w.p, &w.why));
+    CHECK(memmem(w.why.p, w.why.len, "brackets", strlen("brackets")));
+    CHECK(properties_parse_inline(
+        &w.arena, "org.apache.Outer$Inner=INFO,SCRAM-SHA-256=[password=a/b],producer_byte_rate=1", &w.p,
+        &w.why));
+    heap_drop(w.heap);
+}
+
 /* In --add-config, commas separate settings, except inside square brackets. The brackets are removed from the value. */
 TEST(properties, brackets_protect_commas)
 {

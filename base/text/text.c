@@ -51,6 +51,21 @@ bool slice_is_shell_word(struct slice s)
     return s.len > 0 && s.p[0] != '-';
 }
 
+const char *shell_quote(struct arena *a, const char *text)
+{
+    char *rest = arena_str(a, SLICE(text));
+    const char *inside = strsep(&rest, "'");
+
+    while (rest)
+        inside = arena_printf(a, "%s'\\''%s", inside, strsep(&rest, "'"));
+    return arena_printf(a, "'%s'", inside);
+}
+
+const char *shell_word(struct arena *a, const char *text)
+{
+    return slice_is_shell_word(SLICE(text)) ? text : shell_quote(a, text);
+}
+
 bool slice_int(struct slice s, int64_t min, int64_t max, int64_t *out)
 {
     const bool minus = s.len > 0 && s.p[0] == '-';

@@ -18,6 +18,10 @@ bool slice_is_true(struct slice s);
 /* Returns true if `s` can be put on a command line without quotes: a shell takes it as one word, and a
  * command doesn't take it as a flag. */
 bool slice_is_shell_word(struct slice s);
+/* Return the text as one word for a shell: shell_quote() always in single quotes, and shell_word() only if
+ * the text needs them. */
+const char *shell_quote(struct arena *a, const char *text);
+const char *shell_word(struct arena *a, const char *text);
 /* Parses a decimal integer, with or without a sign. Returns false if `s` is no such integer, or is outside
  * min..max. */
 bool slice_int(struct slice s, int64_t min, int64_t max, int64_t *out);

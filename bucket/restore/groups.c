@@ -2,6 +2,7 @@
  * left as it is. So a repeated restore rewinds no consumer, and isn't refused because of the members that
  * have joined since. The offsets get no leader epoch, because the restored logs don't have the old epochs. */
 #include "base/containers/map.h"
+#include "base/text/text.h"
 #include "bucket/restore/internal.h"
 #include "proto/schema/AlterShareGroupOffsets.h"
 #include "proto/schema/DescribeShareGroupOffsets.h"
@@ -175,13 +176,14 @@ static void skip_existing_offsets(struct commit *c, const void *response)
 const char *restore_lost_offsets_text(struct arena *a, const char *group_type, struct slice group,
                                       struct slice topic, const char *why, struct slice offsets)
 {
-    return arena_printf(
-        a,
-        "The group %.*s hasn't got its offsets back: %s. They were, as PARTITION=OFFSET:%.*s. While the "
-        "group "
-        "has no members, `weir %s-groups --reset-offsets --execute --group %.*s --topic %.*s:PARTITION "
-        "--to-offset OFFSET` sets one.",
-        STR(group), why, STR(offsets), group_type, STR(group), STR(topic));
+    const char *line_format = shell_quote(a, arena_printf(a, "%.*s,%%s\\n", STR(topic)));
+
+    return arena_printf(a,
+                        "The group %.*s hasn't got its offsets back: %s. While the group has no members, "
+                        "this command sets them, from pairs of PARTITION,OFFSET: `printf %s%.*s | weir "
+                        "%s-groups --reset-offsets --execute --group %s --from-file /dev/stdin`",
+                        STR(group), why, line_format, STR(offsets), group_type,
+                        shell_word(a, arena_str(a, group)));
 }
 
 /* Tells the operator the offsets that a group hasn't got back. Once the topic is open, no restore commits
@@ -191,7 +193,7 @@ static void note_lost_offsets(struct restore *r, const struct commit *c, const c
     struct bytes offsets = {.heap = r->heap};
 
     each (saved, *c)
-        bytes_printf(&offsets, " %d=%lld", saved->partition, (long long)saved->offset);
+        bytes_printf(&offsets, " %d,%lld", saved->partition, (long long)saved->offset);
     *vector_add(&r->arena, &r->plan.notes) =
         restore_lost_offsets_text(&r->arena, c->v->is_share ? "share" : "consumer", c->v->group,
                                   c->v->topic->wanted.name, why, bytes_slice(&offsets));

@@ -17,7 +17,7 @@ from harness.node import WEIR, Node
 from harness.wait import LIMIT, until
 from real import messages
 from schemas.connections import Client as Registry
-from tools.support import on_terminal
+from tools.support import on_terminal, run_printed_command
 
 
 def fill(cluster, *topics):
@@ -505,7 +505,7 @@ def test_a_full_bucket_fails_only_the_tiered_topic(start_cluster):
 
 
 def test_a_group_with_members_can_get_its_offsets_afterwards(start_cluster, bucket):
-    """The restore prints the offsets, and the command that sets one."""
+    """The restore prints the offsets, and the command that sets them."""
     cluster = start_cluster(*QUICK, *ALONE, nodes=1)
     fill(cluster, "t", "other")
     commit(cluster, "g", "t", 2)
@@ -516,6 +516,5 @@ def test_a_group_with_members_can_get_its_offsets_afterwards(start_cluster, buck
     cluster.weir("topics --delete --topic t")
     output = output_of(cluster, "restore --yes --topic t")
     member.close()
-    partition, offset, command = re.search(r"OFFSET: (\d+)=(\d+)\. .*`weir (.*?)`", output).groups()
-    cluster.weir(command.replace("PARTITION", partition).replace("OFFSET", offset))
+    run_printed_command(cluster, output)
     assert committed(cluster, "g", "t") == 2

@@ -3,6 +3,7 @@ import fcntl
 import json
 import os
 import pty
+import re
 import struct
 import subprocess
 import termios
@@ -12,7 +13,7 @@ from harness import clients
 from harness.cleanup import at_end
 from harness.cluster import Cluster
 from harness.node import WEIR
-from harness.process import Process
+from harness.process import Process, run
 from harness.wait import LIMIT, until
 
 NO_REBALANCE_DELAY = "group.initial.rebalance.delay.ms=0"
@@ -35,6 +36,12 @@ def create_topic(cluster, topic, *flags):
 def write_json(path, value):
     path.write_text(json.dumps(value))
     return path
+
+
+def run_printed_command(brokers, output):
+    """Gives a shell the last command that the output has in backticks."""
+    env = {**os.environ, "PATH": f"{WEIR.parent}:{os.environ['PATH']}", "WEIR_BOOTSTRAP_SERVERS": brokers.bootstrap}
+    run("sh", "-c", re.findall(r"`(.*?)`", output)[-1], env=env)
 
 
 def in_background(node, command, *words):

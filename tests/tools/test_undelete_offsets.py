@@ -8,6 +8,7 @@ from harness.node import Node
 from harness.wait import LIMIT, until
 from real.sweep_world import CLUSTER_RESOURCE, acl
 from tools.queues import QUICK, rewind, take, wait_for_lag, write_jobs
+from tools.support import run_printed_command
 from tools.test_accounts import ALTER, call, login, start_with_state
 
 pytestmark = pytest.mark.asan
@@ -60,17 +61,20 @@ def test_offsets_come_back_from_other_coordinators(tmp_path):
 
 
 def test_a_group_with_members_is_told_its_offsets(node):
-    """The command prints the offsets, and how to set them."""
-    commit(node, "busy", 3)
+    """The command prints another command that sets the offsets. A shell takes the group's name as one word."""
+    group = "Ann's $(busy) group"
+    commit(node, group, 3)
     clients.create_topic(node, "other")
-    member = clients.consumer(node, {"group.id": "busy", "auto.offset.reset": "latest"})
+    member = clients.consumer(node, {"group.id": group, "auto.offset.reset": "latest"})
     member.subscribe(["other"])
     until("the member has joined", lambda: (member.poll(0.1), member.assignment())[1])
     node.weir("topics delete", "jobs")
     warning = node.weir("topics undelete", "jobs").stderr
     member.close()
-    assert "The group busy hasn't got its offsets back: it has members. They were, as PARTITION=OFFSET: 0=3." in warning
-    assert committed(node, "busy") is None
+    assert f"The group {group} hasn't got its offsets back: it has members." in warning
+    assert committed(node, group) is None
+    run_printed_command(node, warning)
+    assert committed(node, group) == 3
 
 
 def test_a_share_group_continues_at_its_start_offset(node):

@@ -29,7 +29,7 @@ static void warn_of_busy_group(struct progress *p, const struct UndeleteOffsetsR
     struct bytes offsets = {.heap = p->t->heap};
 
     each (offset, group->offsets)
-        bytes_printf(&offsets, " %d=%lld", offset->partition, (long long)offset->offset);
+        bytes_printf(&offsets, " %d,%lld", offset->partition, (long long)offset->offset);
     tool_warn(p->t, "%s",
               restore_lost_offsets_text(&p->t->arena, "consumer", group->group_id, p->name, "it has members",
                                         bytes_slice(&offsets)));

@@ -334,21 +334,6 @@ FILE *tool_file_create(const char *path)
     return fd < 0 ? NULL : fdopen(fd, "w");
 }
 
-const char *shell_quote(struct arena *a, const char *text)
-{
-    char *rest = arena_str(a, SLICE(text));
-    const char *inside = strsep(&rest, "'");
-
-    while (rest)
-        inside = arena_printf(a, "%s'\\''%s", inside, strsep(&rest, "'"));
-    return arena_printf(a, "'%s'", inside);
-}
-
-static const char *shell_word(struct arena *a, const char *text)
-{
-    return slice_is_shell_word(SLICE(text)) ? text : shell_quote(a, text);
-}
-
 /* Returns true if the user has typed the flag. A flag that a profile has set is given too, but not typed. */
 static bool is_typed(const struct flags *f, const char *name)
 {

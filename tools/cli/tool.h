@@ -125,8 +125,6 @@ void tool_write_terminal_codes(struct tool *t, struct slice sequences);
 #define FLAG_DRY_RUN {"dry-run", 0, FLAG_BOOL, NULL, NULL, NULL, "show what would change, but change nothing"}
 /* clang-format on */
 
-/* Returns the text in single quotes, as one word for a shell. */
-const char *shell_quote(struct arena *a, const char *text);
 /* Returns --bootstrap-server, --command-config and --profile as the user gave them, each after a blank. The
  * text is for appending to a command that is printed for the user to run. */
 const char *tool_connection_flags(struct tool *t, struct arena *a);

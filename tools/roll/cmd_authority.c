@@ -7,6 +7,7 @@
  * same command continues after a kill. The command logs in as the nodes do, with what follows from the file,
  * because admin's login changes during the replacement. */
 #include "base/crypto/authorities.h"
+#include "base/text/text.h"
 #include "base/whole_file.h"
 #include "proto/schema/NodeStatus.h"
 #include "tools/cli/commands.h"

@@ -1,4 +1,5 @@
 #include "tools/roll/roll_run.h"
+#include "base/text/text.h"
 #include "base/time.h"
 #include "metadata/image.h"
 #include "tools/cli/lists.h"

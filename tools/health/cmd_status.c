@@ -166,7 +166,7 @@ static void largest_user_print(struct tool *t, const struct view *v)
     row_int(&t->rows, "broker", broker);
     row_end(&t->rows);
     screen_print_labeled(t, "", 0,
-                         arena_printf(a, "largest user: %s, with %s for %s on broker %d",
+                         arena_printf(a, "largest user of memory: %s, with %s for %s on broker %d",
                                       arena_str(a, most->largest_user), text_of_bytes(a, most->largest_bytes),
                                       stored_kind_name(most->kind), broker));
 }

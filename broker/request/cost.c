@@ -28,6 +28,18 @@ void cost_drop(struct net *net)
     map_drop(&net->cost.users);
 }
 
+/* Frees the users whose counters have no bytes of today or yesterday. */
+static void forget_idle_users(struct net *net)
+{
+    struct net_cost *cost = &net->cost;
+
+    map_each (struct load_counter, client, &net->client_load.counters)
+        client->user_cost = NULL;
+    map_each (struct user_cost, user, &cost->users)
+        if (user->counter.day + 1 < cost->calendar.day)
+            heap_free(net->heap, map_remove(&cost->users, user->name));
+}
+
 /* A loop serves nobody before its first image, so the first count begins here too. */
 void cost_on_new_image(struct net *net)
 {
@@ -43,10 +55,11 @@ void cost_on_new_image(struct net *net)
     cost->has_started = true;
     cost->ranges_hash = hash;
     cost_calendar_restart(&cost->calendar, clock_ms(net));
+    forget_idle_users(net);
     net->client_load.generation++; /* each connection looks its zone up again */
 }
 
-/* Begins a new day if that is due, and frees the users that were idle for the whole of the last one. */
+/* Begins a new day if that is due. */
 static void advance(struct net *net, int64_t now_ms)
 {
     struct net_cost *cost = &net->cost;
@@ -54,11 +67,7 @@ static void advance(struct net *net, int64_t now_ms)
     if (now_ms < cost->calendar.day_end_ms)
         return;
     cost_calendar_advance(&cost->calendar, now_ms);
-    map_each (struct load_counter, client, &net->client_load.counters)
-        client->user_cost = NULL;
-    map_each (struct user_cost, user, &cost->users)
-        if (user->counter.day + 1 < cost->calendar.day)
-            heap_free(net->heap, map_remove(&cost->users, user->name));
+    forget_idle_users(net);
 }
 
 /* ---- zones ---- */

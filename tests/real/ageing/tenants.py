@@ -26,7 +26,10 @@ SHORT_EXPIRIES = [
     "log.cleaner.min.cleanable.ratio=0.1", f"log.scrub.interval.ms={MINUTE}", f"metadata.log.max.snapshot.interval.ms={MINUTE}",
     f"metadata.log.segment.ms={MINUTE}", f"metadata.max.retention.ms={MINUTE}", "backup.interval.ms=10000",
     f"backup.retention.ms={MINUTE}", f"bucket.grace.ms={MINUTE}", "remote.log.manager.task.interval.ms=2000",
-    f"bucket.cache.bytes={8 << 20}", "events.max.bytes=65536", "balancer.interval.ms=5000", f"balancer.window.ms={MINUTE}"]
+    f"bucket.cache.bytes={8 << 20}", "events.max.bytes=65536", "balancer.interval.ms=5000", f"balancer.window.ms={MINUTE}",
+    f"deleted.topic.retention.ms={MINUTE}"]
+# `weir cost` counts each user's bytes for up to two days, or until client.rack.ranges changes. So every so many tenants change that setting.
+TENANTS_IN_A_DAY = 15
 SETTINGS = [*SHORT_EXPIRIES, "quorum.election.ms=1000", "group.initial.rebalance.delay.ms=0", "metrics.partitions=true",
             *(f"{topic}.num.partitions={PARTITIONS}" for topic in ("offsets.topic", "transaction.state.log", "share.coordinator.state.topic"))]
 KINDS_OF_TOPIC = [{}, {"cleanup.policy": "compact"}, {"remote.storage.enable": "true"}]
@@ -91,6 +94,8 @@ class Tenant:
             self._query()
         self._look_at_the_cluster()
         self._leave()
+        if self.number % TENANTS_IN_A_DAY == 0:
+            self.cluster.command(f"configs --alter --broker-defaults --add-config client.rack.ranges=192.0.2.1=zone-{self.number}")
 
     def _arrive(self):
         self.cluster.command(f"configs --alter --user {self.name} --add-config producer_byte_rate=100000000")

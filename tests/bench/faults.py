@@ -24,6 +24,7 @@ from harness import ROOT, clients, disks
 from harness.cleanup import at_end
 from harness.cluster import Cluster
 from harness.network import Network
+from harness.node import COMBINED
 from harness.wait import LIMIT, until
 
 # name -> what, and the targets for the median and the worst gap in seconds
@@ -51,14 +52,15 @@ def manual_settings(library):
 
 
 class Client:
-    """Runs a program of clients/steady.py, and notes when it prints what."""
+    """Runs a program of clients/steady.py, and notes when it prints what. acknowledged: (partition, number) of each written record."""
 
-    def __init__(self, library, command, output):
-        self.library, self.errors, self._command, self._output = library, 0, command, output
+    def __init__(self, library, topic, command, output):
+        self.library, self.topic, self.errors, self._command, self._output = library, topic, 0, command, output
+        self.has_met_a_fault = False
         self.start()
 
     def start(self):
-        self.times = {(kind, p): [] for kind in (WRITTEN, READ) for p in range(PARTITIONS)}
+        self.times, self.acknowledged = {(kind, p): [] for kind in (WRITTEN, READ) for p in range(PARTITIONS)}, set()
         with open(self._output, "ab") as log:
             self._process = subprocess.Popen(list(map(str, self._command)), stdout=subprocess.PIPE, stderr=log, text=True)
         self._reader = threading.Thread(target=self._note_output, daemon=True)
@@ -68,7 +70,10 @@ class Client:
         for line in self._process.stdout:
             kind, _, rest = line.partition(" ")
             if kind in (WRITTEN, READ) and line.endswith("\n"):
-                self.times[kind, int(rest.split()[0])].append(time.monotonic())
+                partition, number = map(int, rest.split())
+                self.times[kind, partition].append(time.monotonic())
+                if kind == WRITTEN:
+                    self.acknowledged.add((partition, number))
             self.errors += kind == "error"
 
     def kinds(self):
@@ -103,18 +108,22 @@ class Client:
 
 
 class Machines:
-    """The cluster, and the faults that can be done to it. libraries: those of clients/steady.py that will be used."""
+    """The cluster, and the faults that can be done to it. libraries: those of clients/steady.py that will be used. Settings may follow a
+    library's name, as in "java acks=1"."""
 
-    def __init__(self, libraries):
-        self._commands = {library: steady.PROGRAMS[library]() for library in libraries}  # their builds may need the real network
-        self.cluster = Cluster(systems.new_directory("faults"), program=systems.SYSTEMS["weir"])
-        self._network, self._disks, self._topics, self._n_topics = Network(self.cluster), {}, [], 0
+    def __init__(self, libraries, program=systems.SYSTEMS["weir"], roles=(COMBINED,) * 3):
+        # Builds may need the real network, so they come first.
+        self._commands = {library: steady.PROGRAMS[library.split()[0]]() for library in libraries}
+        self.cluster = Cluster(systems.new_directory("faults"), roles, program=program)
+        program.server(self.cluster.nodes[0].config)
+        self.network, self._disks, self._topics, self._n_topics = Network(self.cluster), {}, [], 0
         mounts = contextlib.ExitStack()
         at_end(mounts.close)
         at_end(self.cluster.kill)
         for node in self.cluster.nodes:
             self._disks[node] = mounts.enter_context(disks.Image(node.dir / "disk", DISK_MB))
             node.data = self._disks[node].path / "data"
+            disks.allow_delayed_syncs(node)
         self.cluster.start()
 
     @contextlib.contextmanager
@@ -125,17 +134,17 @@ class Machines:
         try:
             for library, topic in zip(libraries, self._topics):
                 clients.create_topic(self.cluster, topic, PARTITIONS, 3, {"min.insync.replicas": "2"})
-                settings = manual_settings(library) if as_in_manual else []
+                settings = manual_settings(library) if as_in_manual else library.split()[1:]
                 command = [*self._commands[library], self.cluster.bootstrap, topic, PARTITIONS, *settings]
-                running.append(Client(library, command, self.cluster.dir / f"{topic}.log"))
+                running.append(Client(library, topic, command, self.cluster.dir / f"{topic}.log"))
             yield running
         finally:
             for client in running:
                 client.stop()
-        self.cluster.weir("topics", "--delete", "--topic", "gaps-.*")
 
-    def _partitions(self, node):
-        topics = node.json("topics", "--describe", "--topic", "gaps-.*")
+    def partitions(self, node):
+        """The partitions of the running clients' topics, as this node knows them."""
+        topics = node.json("topics", "--describe", "--topic", "|".join(self._topics))
         return [partition for topic in topics for partition in topic["partitions"]]
 
     def _place_leaders(self, leaders):
@@ -146,7 +155,7 @@ class Machines:
 
         def are_placed():
             self.cluster.weir("leader-election", "--election-type", "preferred", "--all-topic-partitions", code=None)
-            return all(len(p["isr"]) == 3 and p["leader"] == replicas(p["partition"])[0] for p in self._partitions(leaders[0]))
+            return all(len(p["isr"]) == 3 and p["leader"] == replicas(p["partition"])[0] for p in self.partitions(leaders[0]))
 
         plan = self.cluster.dir / "plan.json"
         plan.write_text(json.dumps({"version": 1, "partitions": [
@@ -162,7 +171,7 @@ class Machines:
 
     @contextlib.contextmanager
     def vanished(self, node):
-        with self._network.unplugged(node):
+        with self.network.unplugged(node):
             node.kill()
             yield
         node.start()
@@ -174,17 +183,19 @@ class Machines:
         node.kill()
         node.start()
 
-    def measure(self, running, fault, turn, leads=True, controller=None, reads=False, limit=LIMIT):
-        """Does the fault to one node. Returns (library, WRITTEN or READ) -> its longest gap; infinity: it didn't end within the limit."""
+    def measure(self, running, fault, turn, leads=True, controller=None, reads=False, limit=LIMIT, watch_s=None):
+        """Does the fault to one node. Returns (library, WRITTEN or READ) -> its longest gap; infinity: it didn't end within the limit.
+        watch_s: the time for which gaps count, if the victim may stay in the ISRs."""
         active = self.cluster.wait_voters_caught_up()
         is_controller = turn % 2 == 1 if controller is None else controller
         victim = active if is_controller else [node for node in self.cluster.nodes if node is not active][turn // 2 % 2]
         others = [node for node in self.cluster.nodes if node is not victim]
         self._place_leaders(self.cluster.nodes if leads else others)
         for client in running:
-            if client.library == "librdkafka" and turn > 0:
+            if client.library == "librdkafka" and client.has_met_a_fault:
                 client.stop()
                 client.start()
+            client.has_met_a_fault = True
         placed = time.monotonic()
         until("the clients work steadily", lambda: all(client.is_calm(placed) for client in running),
               state=lambda: [client.library for client in running if not client.is_calm(placed)])
@@ -192,8 +203,9 @@ class Machines:
         watched = [(client, kind) for client in running for kind in (client.kinds() if reads else [WRITTEN])]
         began = time.monotonic()
         with fault(victim):
-            until("the victim has left every ISR", lambda: all(victim.id not in p["isr"] for p in self._partitions(others[0])))
-            end = time.monotonic() + WATCH_S
+            if watch_s is None:
+                until("the victim has left every ISR", lambda: all(victim.id not in p["isr"] for p in self.partitions(others[0])))
+            end = time.monotonic() + (watch_s or WATCH_S)
             with contextlib.suppress(AssertionError):
                 until("the clients go on", lambda: all(client.has_worked_since(end, [kind]) for client, kind in watched), limit)
             return {(client.library, kind): client.longest_gap(kind, began) if client.has_worked_since(end, [kind]) else float("inf")

@@ -18,11 +18,14 @@ bench-build:
 bench: bench-build ## weir beside Apache Kafka; writes the README's table (ONLY=rows|all SCALE=factor MEASURE=kafka,weir; needs Java and Maven)
 	/usr/bin/python3 tests/bench/bench.py --scale $(SCALE) $(if $(ONLY),--only $(ONLY)) $(if $(MEASURE),--system $(MEASURE))
 bench-faults: ## only the gaps that kills, full disks and vanished machines cause (TURNS=n of each, ONLY=faults; needs root)
-	@$(BUILD) all
+	@$(BUILD) all $(B)/slow_syncs.so
 	/usr/bin/python3 tests/bench/faults.py $(if $(TURNS),--turns $(TURNS)) $(if $(ONLY),--only $(ONLY))
 bench-clients: ## the table in docs/troubleshooting.md: how long each client library waits for a dead leader (TURNS=n, ONLY=clients; needs root)
-	@$(BUILD) all
+	@$(BUILD) all $(B)/slow_syncs.so
 	/usr/bin/python3 tests/bench/client_settings.py $(if $(TURNS),--turns $(TURNS)) $(if $(ONLY),--only $(ONLY))
+bench-bad-days: ## the table in docs/guarantees.md: the same faults with Kafka and with weir (TURNS=n, ONLY=days, MEASURE=kafka,weir; needs root)
+	@$(BUILD) all $(B)/slow_syncs.so
+	/usr/bin/python3 tests/bench/bad_days.py $(if $(TURNS),--turns $(TURNS)) $(if $(ONLY),--only $(ONLY)) $(if $(MEASURE),--system $(MEASURE))
 
 # Rows of the product's trace go through the bench: it notes the pauses of the control loop.
 $(B)/bench_metadata: $(call obj,tests/bench/metadata.c tests/bench/meta_node.c $(UV_SRC)) $(LIB)
@@ -42,4 +45,4 @@ bench-metadata: ## one image of a million partitions: memory, snapshot, start, d
 		build/opt/bench_commits build/bench-metadata/3 3
 	@rm -rf build/bench-metadata
 
-.PHONY: bench bench-build bench-faults bench-clients bench-metadata
+.PHONY: bench bench-build bench-faults bench-clients bench-bad-days bench-metadata

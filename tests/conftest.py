@@ -28,7 +28,7 @@ def pytest_configure(config):
 
 def pytest_collection_modifyitems(config, items):
     for item in items:
-        assert not (item.get_closest_marker("asan") and item.get_closest_marker("no_sanitizer")), f"CI would never run {item.nodeid}"
+        assert not (item.get_closest_marker("asan") and item.get_closest_marker("no_sanitizer")), f"no sanitizer would run {item.nodeid}"
     left_out = {item for item in items if not VARIANT.startswith("opt") and item.get_closest_marker("no_sanitizer")}
     config.hook.pytest_deselected(items=list(left_out))
     items[:] = [item for item in items if item not in left_out]

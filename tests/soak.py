@@ -52,6 +52,7 @@ PARTS = {
                                                                   f"--ignore={ROUND_TRIP}"]),
     "tsan": Part(REAL, 12, "tsan", ["tsan-build"], 2, ["tests", "-m", "tsan"]),
     "asan": Part(REAL, 20, "asan", ["asan-build"], 3, ["tests/real", "-m", "not soak and not quiet"]),
+    "more_asan": Part(REAL, 8, "asan", ["asan-build"], 3, ["tests", "-m", "asan and not soak", "--ignore=tests/real"]),
     "posix": Part(REAL, 3, "opt/posix", ["posix-build"], 2, ["tests/real/replication", "tests/real/quorum", "-m", "basic"]),
     "applications": Part(REAL, 8, "opt", ["integration-build"], 2, ["tests/applications", "-m", "soak and not kafka"]),
     "deploy": Part(REAL, 40, "opt", ["integration-build", "dist"], 1, ["tests/deploy", "-m", "soak",
@@ -62,7 +63,7 @@ PARTS = {
 
     "seeds": Part(MEANWHILE, 50, "opt", ["test-build"], 2, ["tests/sim/test_scenarios.py", "-m", "not soak"]),
     "canaries": Part(MEANWHILE, 25, "opt", ["test-build"], 2, ["tests/sim", "-m", "soak"]),
-    "long_unit": Part(MEANWHILE, 5, "asan", ["asan-build"], 2, ["tests/unit"]),
+    "unit": Part(MEANWHILE, 12, "asan", ["asan-build"], 2, ["tests/unit"]),
     "analyzer": Part(MEANWHILE, 5, "opt", ["requirements"], 2, ["tests/toolchain/test_analyzer.py"]),
     "arm64": Part(MEANWHILE, 30, "opt", ["requirements"], 2, ["tests/toolchain/test_arm64.py"]),  # this part and the next two build for themselves
     "macos": Part(MEANWHILE, 15, "opt", ["requirements"], 0, ["tests/toolchain/test_macos.py"]),

@@ -56,10 +56,10 @@ mutants: test-build ## takes terms out of conditions, by chance, and reports tho
 	@$(INSTALL) $(TEST_PACKAGES)
 	cd tests && V=$(V) /usr/bin/python3 -m mutants.run $(or $(COUNT),100) $(or $(SEED),$$(date +%s)) '$(TESTS)' $(ONLY)
 
-# The other steps of .ci/run.
+# The other steps of .ci/run, and `make asan`.
 
 QUICK = $(if $(LONG),,-q)
-unit: ## the unit tests with sanitizers (LONG=yes; ONLY=log: a folder or file of tests/unit, or else a part of a test's name)
+unit: ## the unit tests with sanitizers (LONG=yes; ONLY=log: folders or files of tests/unit, or else a part of a test's name)
 	@$(INSTALL) $(if $(filter $(CLANG),$(CC)),$(CLANG_RUNTIME))
 ifdef ONLY
 	@$(BUILD) V=asan chosen-unit-tests
@@ -143,7 +143,7 @@ NEEDS.log := base proto log $(GEN)/proto $(SIM_IO) metadata/batches.c broker/dat
 NEEDS.sql := $(NEEDS.metadata) $(NEEDS.schema) sql $(GEN)/grammar.c tools/console/sql_format.c tools/cli/table.c tools/cli/moment.c
 ifneq ($(filter chosen-unit-tests %/chosen_unit,$(MAKECMDGOALS)),)
 ALL_TEST_FILES := $(filter $(shell find tests/unit tests/unit_uv -name 'test_*.c'),$(UNIT_SRC) $(UNIT_UV_SRC))
-FILES_BY_PATH := $(filter $(addprefix tests/unit/,$(ONLY)/% $(ONLY) $(ONLY).c),$(ALL_TEST_FILES))
+FILES_BY_PATH := $(filter $(foreach path,$(ONLY:%=tests/unit/%),$(path)/% $(path) $(path).c),$(ALL_TEST_FILES))
 CHOSEN := $(or $(FILES_BY_PATH),$(shell awk -F '[(), ]+' '/^TEST/ && index($$2 "/" $$3, "$(ONLY)") { print FILENAME; nextfile }' $(ALL_TEST_FILES)))
 CHOSEN_PATTERN := $(if $(FILES_BY_PATH),,$(ONLY))
 CHOSEN_FOLDERS := $(sort $(foreach file,$(filter tests/unit/%,$(CHOSEN)),$(word 3,$(subst /, ,$(file)))))

@@ -155,7 +155,8 @@ class Pair:
             assert not [line for line in lines if FALSE_ALARMS.search(line) or KAFKA_COMPLAINTS.search(line)]
 
 
-@pytest.mark.parametrize("version", [*(pytest.param(older, marks=pytest.mark.soak) for older in kafka.OLDER_VERSIONS), kafka.VERSION])
+@pytest.mark.soak
+@pytest.mark.parametrize("version", [*kafka.OLDER_VERSIONS, kafka.VERSION])
 def test_each_program_starts_on_what_the_other_has_left(tmp_path, version):
     """After a kill or a stop no record is lost, and neither program takes anything for damage. The follower has fallen behind the leader's
     log start offset each time."""

@@ -1,4 +1,4 @@
-"""CI runs the long unit tests without sanitizers. `make soak` runs them with sanitizers, which find a leak after an injected fault."""
+"""CI runs most unit tests without sanitizers. `make soak` runs all with sanitizers, which find a leak after an injected fault."""
 import pytest
 
 from harness import BIN, ROOT
@@ -7,6 +7,12 @@ from harness.process import run
 SLICES = 8  # `make soak` can continue after each
 
 pytestmark = [pytest.mark.soak, pytest.mark.timeout(3600)]
+
+
+@pytest.mark.parametrize("command", ["unit -q", "unit_uv"])
+def test_quick_unit_tests_pass(command):
+    program, *flags = command.split()
+    run(BIN / program, *flags, cwd=ROOT, timeout=None)
 
 
 @pytest.mark.parametrize("first", range(SLICES))

@@ -53,12 +53,12 @@ bool slice_is_shell_word(struct slice s)
 
 const char *shell_quote(struct arena *a, const char *text)
 {
-    char *rest = arena_str(a, SLICE(text));
-    const char *inside = strsep(&rest, "'");
+    const char *inside = "";
 
-    while (rest)
-        inside = arena_printf(a, "%s'\\''%s", inside, strsep(&rest, "'"));
-    return arena_printf(a, "'%s'", inside);
+    /* Nothing escapes a quote between quotes. So the quotes end before such a quote, and begin again. */
+    for (const char *quote; (quote = strchr(text, '\'')); text = quote + 1)
+        inside = arena_printf(a, "%s%.*s'\\''", inside, (int)(quote - text), text);
+    return arena_printf(a, "'%s%s'", inside, text);
 }
 
 const char *shell_word(struct arena *a, const char *text)

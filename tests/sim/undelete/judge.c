@@ -223,7 +223,7 @@ static bool is_commit_printed(struct undelete_ledger *l, const struct incarnatio
                               const struct sent_commit *c)
 {
     const char *heading = arena_printf(&l->arena, "The group %s hasn't", undelete_group_names[c->group]);
-    const char *offset = arena_printf(&l->arena, " %d=%" PRId64, c->partition, c->offset);
+    const char *offset = arena_printf(&l->arena, " %d,%" PRId64, c->partition, c->offset);
 
     for (t = t->parent; t; t = t->parent) {
         char *rest = (char *)arena_str(&l->arena, bytes_slice(&t->output));

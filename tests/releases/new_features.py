@@ -42,6 +42,10 @@ def read_topic(machines, topic):
     return machines.weir("consume", "--topic", topic, "--from-beginning", "--max-messages", RECORDS.count("\n"))
 
 
+def undelete(machines, topic, code=0):
+    machines.desk("weir", "topics", "undelete", topic, "-b", machines.bootstrap, code=code)
+
+
 def delete_and_undelete(machines):
     """The topic `undeleted` comes back with its group's offset, and the brokers keep the files of `regretted`."""
     for topic in "undeleted", "regretted":
@@ -49,7 +53,7 @@ def delete_and_undelete(machines):
         machines.weir("produce", "--topic", topic, input=RECORDS)
         machines.weir("consumer-groups", "--reset-offsets", "--group", topic, "--topic", topic, "--to-offset", 2, "--execute")
         machines.weir("topics", "delete", topic)
-    machines.weir("topics", "undelete", "undeleted")
+    undelete(machines, "undeleted")
 
 
 def use(machines):
@@ -83,7 +87,7 @@ def check_after_the_second_upgrade(machines):
     assert RACK_RANGES in machines.weir("configs", "--describe", "--broker-defaults")
     machines.weir("topics", "delete", "ledger", code=1)
     assert read_topic(machines, "ledger") == RECORDS
-    machines.weir("topics", "undelete", "regretted", code=1)
+    undelete(machines, "regretted", code=1)
     assert "regretted" not in clients.topics(machines)
 
 

@@ -62,5 +62,5 @@ def test_producers_go_on_and_groups_get_their_offsets(tmp_path):
     assert any(newer)
     assert committed_offsets(cluster, "stopped") == offsets_of_stopped
     for partition, offset in offsets_of_running.items():
-        assert f" {partition}={offset}" in done.stdout + done.stderr
+        assert f" {partition},{offset}" in done.stdout + done.stderr
     running.close()

@@ -53,12 +53,23 @@ bool slice_is_shell_word(struct slice s)
 
 const char *shell_quote(struct arena *a, const char *text)
 {
-    const char *inside = "";
+    /* Inside single quotes, a shell has no escape for a single quote. So Ann's becomes 'Ann'\''s'. */
+    static const char escaped_quote[] = "'\\''";
+    const size_t escaped_len = sizeof(escaped_quote) - 1;
+    char *quoted = arena_array(a, char, escaped_len *strlen(text) + sizeof("''"));
+    size_t len = 0;
 
-    /* Nothing escapes a quote between quotes. So the quotes end before such a quote, and begin again. */
-    for (const char *quote; (quote = strchr(text, '\'')); text = quote + 1)
-        inside = arena_printf(a, "%s%.*s'\\''", inside, (int)(quote - text), text);
-    return arena_printf(a, "'%s%s'", inside, text);
+    quoted[len++] = '\'';
+    for (; *text; text++) {
+        if (*text == '\'') {
+            memcpy(quoted + len, escaped_quote, escaped_len);
+            len += escaped_len;
+        } else {
+            quoted[len++] = *text;
+        }
+    }
+    quoted[len] = '\'';
+    return quoted;
 }
 
 const char *shell_word(struct arena *a, const char *text)

@@ -1,4 +1,5 @@
 /* Tests of text handling in the tools: tables, JSON, properties, input lines of `weir produce`, feature levels and latencies. */
+#include "base/text/text.h"
 #include "tests/check.h"
 #include "tools/cli/lists.h"
 #include "tools/cli/moment.h"
@@ -108,6 +109,18 @@ static struct props props_new(void)
     arena_init(&w.arena, w.heap, SIZE_MAX);
     bytes_init(&w.why, w.heap);
     return w;
+}
+
+/* A client chooses its group's name, which may have 32,767 quotes. Quoting that name for a shell needs less than 1 MiB. */
+TEST(shell_quote, many_quotes_take_little_memory)
+{
+    struct props w = props_new();
+    char *name = memset(arena_array(&w.arena, char, INT16_MAX + 1), '\'', INT16_MAX);
+
+    CHECK_STR(shell_quote(&w.arena, "Ann's"), "'Ann'\\''s'");
+    CHECK_EQ(strlen(shell_quote(&w.arena, name)), 4 * INT16_MAX + 2);
+    CHECK(heap_used(w.heap) < 1 << 20);
+    heap_drop(w.heap);
 }
 
 /* A list of address ranges without brackets is refused. Its second range would otherwise become a setting of its own. */

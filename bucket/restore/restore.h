@@ -142,6 +142,7 @@ void restore_set_folder_full(struct restore *r);
 enum err restore_run(struct restore *r);
 
 /* Returns the sentences that tell the operator which offsets a group hasn't got back, and how to set them.
- * `group_type` is "consumer" or "share". `offsets` has " PARTITION,OFFSET" for each partition. */
+ * `group_type` is "consumer" or "share". `offsets` has each partition and its offset after a blank: " 0,93 1,7"
+ * means offset 93 in partition 0, and offset 7 in partition 1. */
 const char *restore_lost_offsets_text(struct arena *a, const char *group_type, struct slice group,
                                       struct slice topic, const char *why, struct slice offsets);

@@ -115,7 +115,7 @@ class Machines:
         # Builds may need the real network, so they come first.
         self._commands = {library: steady.PROGRAMS[library.split()[0]]() for library in libraries}
         self.cluster = Cluster(systems.new_directory("faults"), roles, program=program)
-        program.server(self.cluster.nodes[0].config)
+        program.server(self.cluster.nodes[0].config)  # for Kafka, building this command downloads the jars
         self.network, self._disks, self._topics, self._n_topics = Network(self.cluster), {}, [], 0
         mounts = contextlib.ExitStack()
         at_end(mounts.close)

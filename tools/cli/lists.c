@@ -45,7 +45,7 @@ bool properties_parse_inline(struct arena *a, const char *text, struct propertie
             bytes_printf(why, "--add-config takes name=value, not \"%s\"%s", one, out->n ? USE_BRACKETS : "");
             return false;
         }
-        /* Kafka's tool refuses such a name too. It is often an element of a list that lacks its brackets. */
+        /* A name such as "10.0.16.0/20" comes from a list without brackets. Kafka's tool refuses it too. */
         if (p.name[strspn(p.name, NAME_CHARACTERS)]) {
             bytes_printf(why, "\"%s\" can't be the name of a setting%s", p.name, out->n ? USE_BRACKETS : "");
             return false;

@@ -406,7 +406,7 @@ static bool copy_authority(struct lab *lab, const struct lab_node *n)
     return !err;
 }
 
-/* Writes the files with which clients log in, for the lab's authority. A new lab also gets its authority. */
+/* Derives the clients' login files from the lab's authority.pem. Creates that file if the lab has none. */
 static bool prepare_login_files(struct lab *lab)
 {
     struct presets_error error = {0};
@@ -426,9 +426,10 @@ static bool prepare_login_files(struct lab *lab)
     return true;
 }
 
-/* Makes the authority with which this node is about to start the lab's own, because `weir authority` may have
- * replaced the node's file. The other nodes accept the resulting login, if they are at most one step away.
- * If the node's file is missing or damaged, the node reports that itself. */
+/* Copies the node's authority.pem to the lab's directory, and updates the login files there, because `weir
+ * authority` may have given the node a new authority. The other nodes accept the new login even if they are one
+ * step of `weir authority` behind. A missing or damaged authority.pem isn't copied: the node then deals with
+ * that file when it starts. */
 static bool adopt_authority(struct lab *lab, const struct lab_node *n)
 {
     struct tool *t = lab->t;

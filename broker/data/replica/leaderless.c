@@ -20,10 +20,12 @@ enum { REPEAT_MS = 2000 };
  *
  * A report has room for only SUMMARY_DAMAGE_MAX ranges, and the election counts all other offsets as intact. A log
  * that has lost its high watermark often has more ranges. The report then always includes these two:
- * - The highest range that has blocked a follower. A leader gives way because of such a range, and would be
- *   elected again and again if its report hid that range. The follower can repair the ranges before that one.
+ * - The highest damaged range at which a follower couldn't go on copying. A leader hands over leadership
+ *   because of such a range. If the report hid that range, the same damaged replica would be elected again.
+ *   The follower has the records of the earlier ranges, and can repair them.
  * - The last range, which shows whether the log's end can be read.
- * The ranges aren't merged, because the intact records between two ranges may be the only copies. */
+ * Merging ranges would save room, but would report the intact records between them as damaged. This replica
+ * may have the only copy of those records. */
 static void summarize_damage(const struct partitions *ps, const struct partition *p, struct log_summary *out)
 {
     const int64_t blocked_at = p->repair ? p->repair->blocked.offset : 0;

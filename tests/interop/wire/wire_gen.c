@@ -15,7 +15,8 @@ struct tool {
 
 enum { OWN_TAG_FIRST = 0x7000 };
 
-/* Resets the tagged fields that only weir has. Kafka's classes leave such fields out of their JSON, so the comparison would fail. */
+/* Sets the tagged fields that only weir has to their defaults. The test compares weir's JSON of a message with Kafka's JSON, and Kafka's
+ * JSON lacks these fields. */
 static void without_ours(const struct proto_type *t, void *msg)
 {
     for (const struct proto_field *f = t->fields; f < t->fields + t->n_fields; f++) {

@@ -502,7 +502,8 @@ static void damage_scattered_batches(struct cluster *c, const char *batches)
 }
 
 /* The longest log has more damaged ranges than its report can list, and some of that damage is in uncommitted records. The intact replica
- * becomes the leader. In the end, both replicas have every record before the first damaged uncommitted record. */
+ * becomes the leader. In the end, both replicas have all committed records, and the uncommitted records up to the first
+ * damaged one. */
 TEST_EACH(replica_repair, much_damage_does_not_keep_an_intact_witness_from_leading, SCATTERED_DAMAGE)
 {
     const char *uncommitted = strchr(row->batches, '|') + 1;

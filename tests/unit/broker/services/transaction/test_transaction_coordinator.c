@@ -432,8 +432,8 @@ static int64_t last_stable_offset(struct recreation *r)
     return out->topics.v[0].partitions.v[0].offset;
 }
 
-/* A topic that was created again takes a transaction's records only when the coordinator knows the new topic. Otherwise the
- * new topic might never get the transaction's marker. */
+/* A topic is deleted, and created again under the same name. The new topic refuses a transaction's records until the coordinator knows
+ * the new topic. Otherwise the coordinator might send the transaction's marker only to the old topic, or to none. */
 TEST(transaction_coordinator, records_wait_until_the_coordinator_knows_their_topic)
 {
     struct recreation r;

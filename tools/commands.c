@@ -259,12 +259,43 @@ static bool parse_arguments(struct tool *t, const struct command *c)
     return parsed;
 }
 
+/* The flags that choose the cluster may stand between the two words of a command, as they do in a shell's alias.
+ * Returns the arguments with the two words together: `topics -b HOST undelete` becomes `topics undelete -b HOST`. */
+static char **join_command_words(struct tool *t, int argc, char **argv)
+{
+    static const struct flag connection_flags[] = {FLAGS_CONNECTION, {0}};
+    struct bytes why = {.heap = t->heap};
+    struct flags f = {0};
+
+    /* Parsing ends at the first other flag. The chosen command reports the errors. */
+    if (argc > 2)
+        (void)flags_parse(&f, connection_flags, argc - 2, argv + 2, argc, &t->arena, &why);
+    bytes_drop(&why);
+
+    const struct command *c = f.n_rest > 0 ? find_command_by_words(argv[1], f.rest[0]) : NULL;
+    if (!c || !c->second)
+        return argv;
+
+    char **joined = arena_array(&t->arena, char *, argc + 1);
+    int next = 3;
+
+    joined[0] = argv[0];
+    joined[1] = argv[1];
+    for (int i = 2; i < argc; i++)
+        if (argv[i] == f.rest[0])
+            joined[2] = argv[i];
+        else
+            joined[next++] = argv[i];
+    return joined;
+}
+
 void command_run(struct tool *t, int argc, char **argv)
 {
     const struct command *c = find_command_by_script(argv[0]);
     int used = 1; /* how many words of argv name the program and the command */
 
     if (!c) {
+        argv = join_command_words(t, argc, argv);
         c = find_command_by_words(word_at(argc, argv, 1), word_at(argc, argv, 2));
         if (!c) {
             run_without_command(t, argc, argv);

@@ -26,6 +26,14 @@ def test_a_topic_is_created_written_read_and_deleted_by_words(node):
     assert node.weir("topics").stdout == ""
 
 
+def test_the_address_may_stand_between_the_two_words_of_a_command(node):
+    node.weir("topics create orders")
+    node.weir("topics delete orders")
+    weir("topics", "-b", node.bootstrap, "undelete", "orders")
+    weir("topics", "-b", node.bootstrap, "create", "undelete")
+    assert node.weir("topics --exclude-internal").stdout == "orders\nundelete\n"
+
+
 def test_the_commands_that_a_new_node_suggests_work(node):
     node.wait_for_output("Ctrl-C here")
     create, produce, consume = re.findall(r"(?m)^  (.* hello .*)", node.output())

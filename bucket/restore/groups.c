@@ -174,16 +174,17 @@ static void skip_existing_offsets(struct commit *c, const void *response)
 }
 
 const char *restore_lost_offsets_text(struct arena *a, const char *group_type, struct slice group,
-                                      struct slice topic, const char *why, struct slice offsets)
+                                      struct slice topic, const char *why, struct slice offsets,
+                                      const char *connection_flags)
 {
     const char *line_format = shell_quote(a, arena_printf(a, "%.*s,%%s\\n", STR(topic)));
 
     return arena_printf(a,
                         "The group %.*s hasn't got its offsets back: %s. While the group has no members, "
                         "this command sets them, from pairs of PARTITION,OFFSET: `printf %s%.*s | weir "
-                        "%s-groups --reset-offsets --execute --group %s --from-file /dev/stdin`",
+                        "%s-groups --reset-offsets --execute --group %s --from-file /dev/stdin%s`",
                         STR(group), why, line_format, STR(offsets), group_type,
-                        shell_word(a, arena_str(a, group)));
+                        shell_word(a, arena_str(a, group)), connection_flags ?: "");
 }
 
 /* Tells the operator the offsets that a group hasn't got back. Once the topic is open, no restore commits
@@ -194,9 +195,9 @@ static void note_lost_offsets(struct restore *r, const struct commit *c, const c
 
     each (saved, *c)
         bytes_printf(&offsets, " %d,%lld", saved->partition, (long long)saved->offset);
-    *vector_add(&r->arena, &r->plan.notes) =
-        restore_lost_offsets_text(&r->arena, c->v->is_share ? "share" : "consumer", c->v->group,
-                                  c->v->topic->wanted.name, why, bytes_slice(&offsets));
+    *vector_add(&r->arena, &r->plan.notes) = restore_lost_offsets_text(
+        &r->arena, c->v->is_share ? "share" : "consumer", c->v->group, c->v->topic->wanted.name, why,
+        bytes_slice(&offsets), r->o.connection_flags);
     bytes_drop(&offsets);
 }
 

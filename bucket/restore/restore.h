@@ -87,6 +87,9 @@ struct restore_options {
      * memory at a time, unless a single partition has more. 0 means about half a million. */
     int slice_runs;
     int64_t patience_ms; /* the restore gives up after so long without progress in the cluster */
+    /* The flags with which the user has chosen the cluster, each after a blank, or NULL. The commands that the
+     * restore suggests end with these flags, so that they reach the same cluster. */
+    const char *connection_flags;
 };
 
 struct restore;
@@ -143,6 +146,7 @@ enum err restore_run(struct restore *r);
 
 /* Returns the sentences that tell the operator which offsets a group hasn't got back, and how to set them.
  * `group_type` is "consumer" or "share". `offsets` has each partition and its offset after a blank: " 0,93 1,7"
- * means offset 93 in partition 0, and offset 7 in partition 1. */
+ * means offset 93 in partition 0, and offset 7 in partition 1. `connection_flags` is as in restore_options. */
 const char *restore_lost_offsets_text(struct arena *a, const char *group_type, struct slice group,
-                                      struct slice topic, const char *why, struct slice offsets);
+                                      struct slice topic, const char *why, struct slice offsets,
+                                      const char *connection_flags);

@@ -516,5 +516,5 @@ def test_a_group_with_members_can_get_its_offsets_afterwards(start_cluster, buck
     cluster.weir("topics --delete --topic t")
     output = output_of(cluster, "restore --yes --topic t")
     member.close()
-    run_printed_command(cluster, output)
+    run_printed_command(output)
     assert committed(cluster, "g", "t") == 2

@@ -38,9 +38,9 @@ def write_json(path, value):
     return path
 
 
-def run_printed_command(brokers, output):
-    """Gives a shell the last command that the output has in backticks."""
-    env = {**os.environ, "PATH": f"{WEIR.parent}:{os.environ['PATH']}", "WEIR_BOOTSTRAP_SERVERS": brokers.bootstrap}
+def run_printed_command(output):
+    """Gives a shell the last command that the output has in backticks. That command must name the cluster itself."""
+    env = {**os.environ, "PATH": f"{WEIR.parent}:{os.environ['PATH']}"}
     run("sh", "-c", re.findall(r"`(.*?)`", output)[-1], env=env)
 
 

@@ -73,7 +73,7 @@ def test_a_group_with_members_is_told_its_offsets(node):
     member.close()
     assert f"The group {group} hasn't got its offsets back: it has members." in warning
     assert committed(node, group) is None
-    run_printed_command(node, warning)
+    run_printed_command(warning)
     assert committed(node, group) == 3
 
 

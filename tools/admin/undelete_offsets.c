@@ -32,7 +32,7 @@ static void warn_of_busy_group(struct progress *p, const struct UndeleteOffsetsR
         bytes_printf(&offsets, " %d,%lld", offset->partition, (long long)offset->offset);
     tool_warn(p->t, "%s",
               restore_lost_offsets_text(&p->t->arena, "consumer", group->group_id, p->name, "it has members",
-                                        bytes_slice(&offsets)));
+                                        bytes_slice(&offsets), tool_connection_flags(p->t, &p->t->arena)));
     bytes_drop(&offsets);
 }
 

@@ -520,6 +520,7 @@ void cmd_restore(struct tool *t)
                  .show_opened = show_opened,
                  .wish_for = wish_for,
                  .arg = &c},
+        .connection_flags = tool_connection_flags(t, &t->arena),
         .topic = flag_text(&t->flags, "topic"),
         .new_name = flag_text(&t->flags, "as"),
         .keeps_expired = flag_given(&t->flags, "keep-expired"),

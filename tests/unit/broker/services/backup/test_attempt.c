@@ -774,6 +774,39 @@ BUCKET_TEST(backup_attempt, takes_a_new_base_after_a_lost_pack)
     end_owner();
 }
 
+/* The bucket loses the pack of one of two topics, and the first topic loses its leader. */
+static void lose_pack_and_leader(int topic_of_pack)
+{
+    add_topic("down", 1, 10);
+    add_topic("up", 1, 10);
+    expect_point();
+    x.marks[topic_of_pack].end_offset++;
+    const struct restore_point point = expect_point();
+    const struct object_id pack = last_pack_of(&point, topic_of_pack);
+    s3_server_remove(w.server, key_of(&pack));
+    CHECK_EQ(sweep_once(&(struct sweep_watch){0}), E_NOENT);
+    lose_leader();
+}
+
+/* Such a partition has no copy at hand, which the alert must go on saying. */
+BUCKET_TEST(backup_attempt, skips_no_partition_that_the_bucket_has_lost)
+{
+    lose_pack_and_leader(0);
+    for (int i = 0; i < 2; i++, end_owner()) {
+        expect_partial_point("down-0 has no leader");
+        CHECK_EQ(x.attempt.complete.state, POINT_BROKEN);
+    }
+}
+
+BUCKET_TEST(backup_attempt, skips_a_partition_although_the_bucket_has_lost_another)
+{
+    lose_pack_and_leader(1);
+    const struct restore_point point = expect_point();
+    CHECK(point_is_nearly_complete(&point));
+    CHECK_EQ(x.attempt.complete.state, POINT_KNOWN);
+    end_owner();
+}
+
 /* The next point doesn't refer to a snapshot that a sweep has missed, although the metadata is the same. */
 BUCKET_TEST(backup_attempt, replaces_a_lost_snapshot)
 {

@@ -128,7 +128,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
     if (!slice_cut(&lines, '\n', &text))
         return 0;
     struct heap *heap = heap_new(false);
-    struct checker checker = {.output = {check_begin, check_row, check_end, check_progress, check_notice},
+    struct checker checker = {.output = {.begin = check_begin,
+                                         .row = check_row,
+                                         .end = check_end,
+                                         .progress = check_progress,
+                                         .notice = check_notice},
                               .heap = heap};
     struct sql_cluster *cluster = memory_cluster_new(heap, len);
     struct sql_engine *engine = sql_engine_new(heap, cluster, &(struct sql_options){.is_headless = len % 2});

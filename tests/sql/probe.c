@@ -271,7 +271,9 @@ static const struct {
 
 int main(int argc, char **argv)
 {
-    static struct probe p = {.output = {on_begin, on_row, on_end, on_progress, on_notice}};
+    static struct probe p = {
+        .output = {
+            .begin = on_begin, .row = on_row, .end = on_end, .progress = on_progress, .notice = on_notice}};
     struct heap *heap = heap_new(true);
     struct bytes out;
     char *line = NULL;

@@ -19,7 +19,7 @@ SILENCED = {
 ANALYZE = [
     "--analyze", "--analyzer-output", "text",  # a finding comes with the path that leads to it
     "-w", "-O0", "-U_FORTIFY_SOURCE",  # no warnings of the compiler, and memcpy() and its kin under their own names
-    "-Xclang", "-analyzer-checker=valist,security.FloatLoopCounter",  # beside the defaults
+    "-Xclang", "-analyzer-checker=security.VAList,security.FloatLoopCounter",  # beside the defaults
 ]
 # How many steps the analyzer takes from each function. Its time is nearly proportional to this number, and clang's default is 225,000.
 MAX_NODES = 5000

@@ -169,7 +169,7 @@ TEST(backup_compacted_logs, expired_transactional_ids_wait_for_no_backup)
     for (int i = 0; i < STEPS_TO_PURGE; i++) {
         struct InitProducerIdRequest *in = node_in(w.node, 0, API_InitProducerId);
 
-        in->transactional_id = slice_of("abcdefg" + i, 1);
+        in->transactional_id = slice_of(&"abcdefg"[i], 1);
         in->transaction_timeout_ms = STEP_MS;
         const struct InitProducerIdResponse *out = node_request(w.node, 0, -1, in);
 

@@ -17,7 +17,7 @@ enum {
 /* Returns the totals of a page with these runs. The page's reference is left empty. */
 static struct run_page summarize(const struct run *v, int n)
 {
-    struct run_page page = {.first = n ? v[0].first : 0, .max_timestamp = -1, .n_runs = n};
+    struct run_page page = {.first = n > 0 ? v[0].first : 0, .max_timestamp = -1, .n_runs = n};
 
     for (int i = 0; i < n; i++) {
         page.first = min(page.first, v[i].first);

@@ -310,7 +310,7 @@ static bool needs_record(const struct image *tip, const struct ctl_out *o, const
     const struct slice stored = image_config_slice(tip, t->type, t->name, c->name);
     const bool was_set = stored.p != NULL;
     const bool will_be_set = c->value.p != NULL;
-    const bool changes_value = was_set != will_be_set || !slice_eq(stored, c->value);
+    const bool changes_value = was_set && will_be_set ? !slice_eq(stored, c->value) : was_set != will_be_set;
 
     return changes_value || t->type == CONFIG_BROKER || changes_owner(tip, o, t, c);
 }

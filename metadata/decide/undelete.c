@@ -18,6 +18,7 @@
  * A holder's log may turn out to be short or damaged. So if the end offset is known, the old witnesses that are
  * down stay witnesses too, and take their logs back when they return. The election doesn't wait for them if a
  * holder's log is whole (broker/data/replica/leaderless.c). */
+#include "base/check.h"
 #include "base/text/text.h"
 #include "metadata/decide/change.h"
 #include "metadata/decide/decide.h"
@@ -394,6 +395,7 @@ static void emit_closed_topic(struct undeletion *u)
     const struct slice name = u->in->name;
     char deleted_id[UUID_TEXT_LEN + 1];
 
+    ASSERT(u->records.n > 0); /* read_entry() has found the topic's record */
     if (u->replaced)
         emit_topic_removal(u->tip, o, u->replaced);
     ctl_emit(o, RECORD_TOPIC, u->replaced != NULL)->topic =

@@ -169,6 +169,7 @@ struct sql_assignment sql_assign_queries(struct arena *a, const struct sql_assig
     if (members->n == 0)
         return next;
     add_seats(&p, a, last, members);
+    ASSERT(p.seats.n > 0);
     qsort(p.seats.v, p.seats.n, sizeof(*p.seats.v), compare_seats);
     each (seat, p.seats)
         *vector_add(a, &next.members) = seat->server->id;

@@ -2,6 +2,8 @@
 #pragma once
 #include "base/containers/list.h"
 #include "base/mem.h"
+#include <dirent.h>
+#include <stdarg.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 
@@ -9,6 +11,15 @@
 #define heap_alloc(heap, len) ((void)(heap), calloc(1, len))
 #define heap_str(...)         strdup(heap_str(__VA_ARGS__))
 #define heap_free(heap, p)    ((void)(heap), free(p))
+
+/* The analyzer doesn't know the built-in function behind C23's va_start(). */
+#undef va_start
+#define va_start(arguments, ...) __builtin_va_start(arguments, 0)
+
+/* dirfd() can't fail for an open directory. */
+unsigned short descriptor_of(DIR *directory);
+#undef dirfd
+#define dirfd(directory) descriptor_of(directory)
 
 /* glibc passes an address in a transparent union, and the analyzer doesn't see that these functions write through one. */
 struct sockaddr *written_address(struct sockaddr *address);

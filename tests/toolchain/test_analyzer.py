@@ -13,13 +13,17 @@ MODEL = Path(__file__).with_name("analyzer_model.h")
 ALLOCATOR = "base/mem.c"  # defines the functions that the model replaces
 # The checkers that are silenced for one file.
 SILENCED = {
-    ALLOCATOR: "unix.Malloc",  # a tracked heap hands out pointers into the middle of its blocks
+    # A tracked heap hands out pointers into the middle of its blocks. And this file doesn't get the model's va_start().
+    ALLOCATOR: "unix.Malloc;security.VAList",
+    "base/system/io_uv_pipes.c": "unix.BlockInCriticalSection",  # the other readers of a pipe must wait for its copy
+    "net/http/queue.c": "core.NullDereference",  # the analyzer doesn't see that list_remove() changes the last element
     "broker/monitor/exposition.c": "core.NullDereference",  # the analyzer doesn't look up a metric's scope in the table of metrics
 }
 ANALYZE = [
     "--analyze", "--analyzer-output", "text",  # a finding comes with the path that leads to it
     "-w", "-O0", "-U_FORTIFY_SOURCE",  # no warnings of the compiler, and memcpy() and its kin under their own names
     "-Xclang", "-analyzer-checker=security.VAList,security.FloatLoopCounter",  # beside the defaults
+    "-Xclang", "-analyzer-disable-checker=core.NullPointerArithm",  # it doesn't know that a slice without a pointer has no bytes
 ]
 # How many steps the analyzer takes from each function. Its time is nearly proportional to this number, and clang's default is 225,000.
 MAX_NODES = 5000
@@ -56,7 +60,7 @@ def test_the_analyzer_finds_nothing(folder, flags):
 @pytest.mark.parametrize("bug, finding", [
     ("int *p = n ? &n : NULL; return *p;", "Dereference of null pointer"),
     ("int result; if (n) result = 1; return result;", "garbage value"),
-    ("int *p = heap_alloc(heap, sizeof(*p)); heap_free(heap, p); return *p;", "Use of memory after it is freed"),
+    ("int *p = heap_alloc(heap, sizeof(*p)); heap_free(heap, p); return *p;", "Use of memory after it is released"),
     ('char *p = heap_str(heap, SLICE("a")); if (n) return 1; heap_free(heap, p); return 0;', "Potential leak"),
 ], ids=["null", "uninitialized", "freed", "leak"])
 def test_the_analyzer_finds_a_planted_bug(bug, finding, flags, tmp_path):

@@ -501,7 +501,7 @@ bool acls_read_all(struct tool *t, acl_entries *out)
 
     if (all && all->error_code)
         tool_fail(t, "the ACLs can't be listed: %s", tool_error_text(t, all->error_code, all->error_message));
-    if (t->ended)
+    if (!all || t->ended)
         return false;
     each (resource, all->resources)
         each (a, resource->acls)

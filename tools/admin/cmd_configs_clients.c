@@ -1,5 +1,6 @@
 /* `weir configs` for users, clients and IP addresses: their quotas, and the passwords of users. Also
  * `weir quotas`, which does the same for quotas with fewer words. */
+#include "base/check.h"
 #include "base/text/text.h"
 #include "base/text/units.h"
 #include "metadata/quota.h"
@@ -443,6 +444,8 @@ static int print_quota_table(struct tool *t, const char *key, const struct Descr
 int quotas_print_of_user(struct tool *t, const char *user)
 {
     const struct client_configs s = {.parts = {{.type = find_entity_type("users"), .name = user}}, .n = 1};
+
+    ASSERT(s.parts[0].type);
     const struct client_call *call = quotas_ask(t, &s, false);
     const struct DescribeClientQuotasResponse *out = call->out;
 

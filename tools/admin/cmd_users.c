@@ -231,7 +231,7 @@ static bool check_arguments(struct tool *t, const char *name)
         tool_usage(t, "users needs one of list, describe, create, set-password and delete");
     else if (GIVEN("list") == (name && *name))
         tool_usage(t, "each action but list needs the name of a user, as in `weir users describe alice`");
-    else if (GIVEN("create") && slice_starts_with(SLICE(name), "User:"))
+    else if (GIVEN("create") && name && slice_starts_with(SLICE(name), "User:"))
         tool_usage(t, "only ACLs write User: before a name; did you mean %s?", name + strlen("User:"));
     else if (!sets_password && (GIVEN("password") || GIVEN("password-file") || GIVEN("iterations")))
         tool_usage(t, "--password, --password-file and --iterations are only for create and set-password");

@@ -1,6 +1,7 @@
 /* A change dooms the records of each partition before some offset. This file finds those offsets, and then
  * compares them with the sizes of the logs and with the groups' offsets. */
 #include "tools/client/doomed_records.h"
+#include "base/check.h"
 #include "base/text/text.h"
 #include "base/text/units.h"
 #include "config/rows.h"
@@ -95,6 +96,7 @@ static void list_partitions(struct doomed *d, const struct positions *chosen)
     struct arena *a = session_arena(d->t);
     struct positions whole = {0};
 
+    ASSERT(d->topics.n > 0);
     qsort(d->topics.v, (size_t)d->topics.n, sizeof(*d->topics.v), compare_names);
     each (topic, d->topics)
         *vector_add(a, &whole) = (struct position){.topic = topic->name, .partition = -1};
@@ -386,6 +388,7 @@ static bool show(struct doomed *d, const char *heading)
 
     measure(d);
     read_groups(d);
+    ASSERT(d->topics.n > 0);
     qsort(d->topics.v, (size_t)d->topics.n, sizeof(*d->topics.v), compare_harm);
     each (topic, d->topics) {
         if (topic->records == 0 && topic->n_unmeasured == 0)

@@ -85,7 +85,7 @@ static int cleaner_start(struct tool *t, const char *dir, struct cleaner *out)
     setsid();
     /* Nobody may be left to read a message, and a write to a closed pipe would end the cleaner. */
     const int null = open("/dev/null", O_RDWR);
-    for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)
+    for (int fd = STDIN_FILENO; null >= 0 && fd <= STDERR_FILENO; fd++)
         dup2(null, fd);
     wait_for_line_or_end(ends[0]);
     remove_lab(t, dir);

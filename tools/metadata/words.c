@@ -442,6 +442,8 @@ static void report_acl_change(void *arg, const struct image_acl *before, const s
 {
     struct words *w = arg;
     struct arena *a = &w->arena;
+
+    ASSERT(before || after);
     const char *text = meta_acl_text(before ? &before->acl : &after->acl, a);
 
     if (!after)

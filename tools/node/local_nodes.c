@@ -162,11 +162,10 @@ void local_node_read_log(struct tool *t, const struct local_node *node, size_t m
         return;
     if (is_file && (size_t)st.st_size > max)
         fseek(f, -(long)max, SEEK_END);
-    for (size_t n = 1; n > 0;) {
-        uint8_t *to = bytes_more(out, 4096);
+    while (!feof(f) && !ferror(f)) {
+        uint8_t block[4096];
 
-        n = fread(to, 1, 4096, f);
-        out->len -= 4096 - n;
+        bytes_add(out, block, fread(block, 1, sizeof(block), f));
     }
     if (is_file)
         fclose(f);

@@ -96,9 +96,9 @@ bool console_read_file(struct console *c, const char *path, struct slice *out)
     uint8_t block[4096];
 
     if (f)
-        rewind(f); /* On macOS, all readers of a pipe's copy share one position. */
-    for (size_t n; f && (n = fread(block, 1, sizeof(block), f)) > 0;)
-        bytes_add(&text, block, n);
+        (void)fseek(f, 0, SEEK_SET); /* On macOS, all readers of a pipe's copy share one position. */
+    while (f && !feof(f) && !ferror(f))
+        bytes_add(&text, block, fread(block, 1, sizeof(block), f));
 
     const bool is_read = f && !ferror(f);
 

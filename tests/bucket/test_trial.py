@@ -14,6 +14,7 @@ def try_bucket(bucket, **options):
     return run(sys.executable, ROOT / "deploy/try_bucket.py", bucket.url, "--weir", WEIR, "--grace-ms", 2000, *flags, **options)
 
 
+@pytest.mark.soak
 def test_a_bucket_that_works_passes_and_keeps_almost_nothing(minio_bucket):
     assert "The bucket works" in try_bucket(minio_bucket).stdout
     left = minio_bucket.objects()

@@ -97,6 +97,7 @@ def troubled(tmp_path_factory):
     cluster.stop()
 
 
+@pytest.mark.soak
 @pytest.mark.xdist_group("troubled")
 class TestTroubles:
     def test_top_names_the_flooding_client(self, troubled):

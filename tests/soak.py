@@ -6,6 +6,7 @@
 It starts no test after MINUTES, but lets those that run finish. The results are kept for their commit in build/soak, so the next run
 continues where this one has stopped, also after a kill. A failed test isn't repeated, and PART.failures there has its report.
 If a commit changes only files named test_*.py, their tests run again, and all other results stand.
+After another mend that can't affect the tests that have passed, KEEP=COMMIT keeps those results of that commit. The row then names both commits.
 A finished part gets a row in tests/releases/soak.md."""
 import collections
 import datetime
@@ -82,7 +83,7 @@ def run_part(part, progress, commit, end):
             return
     priority = ["nice", "-n", "10"] if part.queue == MEANWHILE else []
     subprocess.call([*priority, sys.executable, "-m", "pytest", "-q", "-n", str(part.jobs), "--dist=loadgroup", f"--progress={progress.path}",
-                     f"--commit={commit or ''}", f"--until={end}", *part.tests],
+                     f"--commit={commit or ''}", f"--keep={os.environ.get('KEEP', '')}", f"--until={end}", *part.tests],
                     env={**os.environ, **AMOUNTS, "V": part.variant, "FIRST": str(FIRST_SEED), "CI": ""}, stdin=subprocess.DEVNULL)
 
 
@@ -95,14 +96,14 @@ def run_queue(queue, parts, commit, end):
             print(f"\n== {name} has run for {(time.time() - began) / 60:.0f} minutes; alone it needs about {PARTS[name].minutes}", flush=True)
         if commit and progress.is_finished():
             with ONE_AT_A_TIME:
-                record(name, commit, progress)
+                record(name, progress)
 
 
-def record(name, commit, progress):
+def record(name, progress):
     counts, date = progress.counts(), datetime.date.fromtimestamp(progress.path.stat().st_mtime)
     key = f"| {VERSION} | {name} |"
     others = [line for line in RECORD.read_text().splitlines(keepends=True) if not line.startswith(key)]
-    RECORD.write_text("".join(others) + f"{key} {commit} | {date} | {counts[PASSED]} | {counts[FAILED]} |\n")
+    RECORD.write_text("".join(others) + f"{key} {progress.commits()} | {date} | {counts[PASSED]} | {counts[FAILED]} |\n")
 
 
 def summarize(parts):

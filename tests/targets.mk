@@ -26,7 +26,7 @@ test: ## unit tests, simulation, and a real cluster with real clients and kills;
 	$(call pytest,$(JOBS),basic and not soak) tests
 
 MINUTES ?= inf
-soak: packages ## what is too long for .ci/run; continues where it stopped (MINUTES=n, ONLY=part,… of tests/soak.py; needs root)
+soak: packages ## what is too long for .ci/run; continues where it stopped (MINUTES=n, ONLY=part,… and KEEP=commit as in tests/soak.py; needs root)
 	@$(INSTALL) $(SOAK_PACKAGES)
 	WERROR=-Werror tests/soak.py $(MINUTES) $(ONLY)
 

@@ -20,6 +20,7 @@ class Progress:
     def __init__(self, path):
         self.path = Path(path).absolute()
         self.reports = self.path.with_suffix(".failures")  # pytest prints them only at its end, which a kill prevents
+        self.kept_from = self.path.with_suffix(".kept")  # names the commits whose passed tests keep() has taken over
 
     def results(self):
         """A test's first result stands, so repeating it hides no failure."""
@@ -47,10 +48,23 @@ class Progress:
             for result in PASSED, FAILED:
                 self.add(result, *(item.nodeid for item in items if results.get(item.nodeid) == result and item.path not in changed))
 
+    def keep(self, items, commit):
+        """Takes over the tests that have passed on an earlier commit, on the word of whoever has mended the others."""
+        earlier = Progress(self.path.parents[1] / commit / self.path.name)
+        if earlier.path != self.path and (passed := {test for test, result in earlier.results().items() if result == PASSED}):
+            self.kept_from.write_text(earlier.commits())
+            self.add(PASSED, *(item.nodeid for item in items if item.nodeid in passed))
+
+    def commits(self):
+        """The commits on which the results came about, the oldest first."""
+        return (f"{self.kept_from.read_text()}, " if self.kept_from.exists() else "") + self.path.parent.name
+
     @pytest.hookimpl(trylast=True)
     def pytest_collection_modifyitems(self, config, items):
         self.add(NOT_REACHED, *(item.nodeid for item in items))
-        if config.option.commit:
+        if config.option.keep:
+            self.keep(items, config.option.keep)
+        elif config.option.commit:
             self.inherit(items, config.option.commit)
         results = self.results()
         items[:] = [item for item in items if results[item.nodeid] == NOT_REACHED]
@@ -85,6 +99,7 @@ class Recorder:
 def pytest_addoption(parser):
     parser.addoption("--progress", help="for `make soak`: keep the results in this file, and leave out the tests that have one")
     parser.addoption("--commit", help="for `make soak`: stop if the sources differ from this commit")
+    parser.addoption("--keep", help="for `make soak`: leave out the tests that have passed on this earlier commit")
     parser.addoption("--until", type=float, help="for `make soak`: start no test after this Unix time")
 
 

@@ -72,3 +72,13 @@ def test_a_result_outlives_only_a_change_of_other_tests(tmp_path, monkeypatch, c
     new = commit(changed, "changed\n")
     new.inherit([SimpleNamespace(nodeid=name, path=tmp_path / name) for name in old.results()], new.path.parent.name)
     assert new.results() == kept
+
+
+def test_keeping_takes_over_only_what_has_passed_and_names_both_commits(tmp_path):
+    old, new = (Progress(tmp_path / commit / "part") for commit in ("old", "new"))
+    for each in old, new:
+        each.path.parent.mkdir()
+    old.add(PASSED, "good", "removed")
+    old.add(FAILED, "mended")
+    new.keep([SimpleNamespace(nodeid=name) for name in ("good", "mended")], "old")
+    assert (new.results(), new.commits()) == ({"good": PASSED}, "old, new")

@@ -20,12 +20,14 @@ PER_SEGMENT = 20  # records, each in a batch of its own
 NOT_YET = (OSError, KeyError, KafkaException, NotWhole)
 
 
-def is_content(target, may_warn_of_loss):
-    """Returns true if `weir status` finds no problem. The warning that records may be lost stays for an hour, so it can be let pass."""
+def is_content(target, may_warn_of_loss, has_tiny_disks=False):
+    """Returns true if `weir status` finds no problem. The warning that records may be lost stays for an hour, so it can be let pass. So can
+    the true forecast that a steady producer fills a tiny disk within hours."""
     status = target.weir("status --json", code=None)
-    if status.returncode != 1 or not may_warn_of_loss:
+    if status.returncode != 1:
         return status.returncode == 0
-    return all(found["level"] == "OK" or " may be lost: " in found["what"] for found in json.loads(status.stdout)["findings"])
+    allowed = [" may be lost: "] * may_warn_of_loss + [" filling a disk: "] * has_tiny_disks
+    return all(found["level"] == "OK" or any(text in found["what"] for text in allowed) for found in json.loads(status.stdout)["findings"])
 
 
 def soak(*values):

@@ -116,7 +116,7 @@ class World:
                 if partition not in found:
                     found[partition] = self._compare_replicas(partition)
             for node in self.cluster.nodes:
-                if not is_content(node, may_warn_of_loss=self.has_had_outage):
+                if not is_content(node, may_warn_of_loss=self.has_had_outage, has_tiny_disks=True):
                     status = node.weir("status", code=None)
                     raise NotWhole(f"`weir status` at node {node.id}: {status.stdout}{status.stderr}")
             return True

@@ -64,13 +64,16 @@ static enum err compare_last_batch(struct log *log, const struct epochs *saved)
 }
 
 /* Loads the epochs before the recovery point from leader-epoch-checkpoint. Returns E_MALFORMED if the batches
- * contradict the file. The last synced batch is compared too, because the file may lack its last rows. */
+ * contradict the file. The first and the last synced batch are compared too, because the file may lack its first or
+ * its last rows. */
 static enum err load_synced_epochs(struct recovery *r, struct epochs *saved)
 {
     struct log *log = r->log;
     enum err err = epochs_load(saved, log->env->io, r->path);
 
     (void)epochs_truncate_end(saved, log->recovered);
+    if (!err)
+        err = compare_at(log, saved, log->start);
     for (int i = 0; i < saved->n && !err; i++) {
         err = compare_at(log, saved, saved->v[i].start - 1);
         if (!err)

@@ -274,6 +274,30 @@ TEST(missing, outdated_epochs_file_is_rebuilt_without_the_last_batch)
     }
 }
 
+static void open_and_check_oldest_epoch(struct run *r)
+{
+    world_remove_manifest(&r->w);
+    CHECK_OK(world_start(&r->w, r->io));
+    CHECK_EQ(epochs_at(log_epochs(r->w.log), 0), r->w.epoch[0]);
+    end_process(r);
+}
+
+/* A repair can give a log older batches just before a power cut. The file then lacks its first rows. That is noticed even if the batch before the
+ * file's first row is lost. */
+TEST(missing, epochs_file_without_its_first_rows_is_rebuilt)
+{
+    struct run *r = run_filled(STOP, false);
+    char text[64];
+    const int first = BATCHES / EPOCH_BATCHES * EPOCH_BATCHES; /* of the last epoch */
+
+    snprintf(text, sizeof(text), "0\n1\n%d %lld\n", r->w.epoch[first], (long long)r->w.base[first]);
+    lose(r, first - 1, ALL_BYTES);
+    CHECK_OK(sim_file_put(r->sim, 1, DIR "/" EPOCHS_FILE, text, strlen(text)));
+    step(r, open_and_check_oldest_epoch);
+    sim_drop(r->sim);
+    free(r);
+}
+
 static void append_three_records(struct run *r)
 {
     struct log_append a = {.origin = LOG_FROM_LEADER};

@@ -79,6 +79,8 @@ def test_a_lost_object_and_a_missing_bucket_url_fire_alerts(start_cluster, bucke
     cluster.node(3).kill()
     next(bucket.path.glob("*/packs/*/*")).unlink()
     prometheus.wait_for_alerts("WeirRestorePointBroken")
+    until("`weir status` names the partition", lambda: "t-0 has no leader; the points may lack all records" in " ".join(
+        cluster.node(1).weir("status", code=None).stdout.split()))
     cluster.node(3).settings = [setting for setting in cluster.node(3).settings if not setting.startswith("bucket.")]
     cluster.start()
     prometheus.wait_for_alerts("WeirRestorePointAgeAbsent")

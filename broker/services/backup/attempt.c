@@ -393,24 +393,12 @@ static enum attempt_need end_holds(struct attempt *a)
 
 /* ---- 5. publish ---- */
 
-/* Returns true if the bucket has lost objects, and this partition may have had its records in them: it hasn't
- * been uploaded whole since. Such a partition lacks more than its newest records. So it must keep the points
- * partial, or the next nearly complete point would end the alert about the loss. */
-static bool may_have_lost_backup(const struct draft *d, const struct draft_entry *entry)
-{
-    const bool is_uploaded = chain_has_runs(&entry->chain) && entry->chain.has_caught_up;
-
-    return d->is_broken && !is_uploaded;
-}
-
 /* Notes why the point lacks records of the partition, unless an earlier reason is known. */
 static void explain_stale(struct attempt *a, const struct draft_entry *entry)
 {
     const struct point_partition *p = &entry->chain.saved;
-    const bool lacks_old_records =
-        may_have_lost_backup(a->draft, entry) || draft_entry_lacks_tiered_records(entry, a->metadata->image);
 
-    if (!entry->is_skipped || lacks_old_records)
+    if (!entry->is_skipped || draft_entry_lacks_tiered_records(entry, a->metadata->image))
         attempt_blame_partition(a, entry, SLICE("the bucket lacks some of its records"));
     else if (!a->skipped[0])
         snprintf(a->skipped, sizeof(a->skipped), "%.*s-%d %s", STR(attempt_topic_name(a, p->topic)), p->index,

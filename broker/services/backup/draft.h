@@ -72,7 +72,8 @@ struct draft {
      * with this cluster, and so is probably another cluster with the same id (bucket/format/receipt.h). */
     bool has_foreign_disks;
     struct last_points last; /* of this cluster's history */
-    /* Objects of the restore point last.usable are missing or damaged, or may be. */
+    /* Objects of the restore point last.usable are missing or damaged, or may be. Or that point lacks a stale partition's records,
+     * because the bucket has lost them. */
     bool is_broken;
     struct topic_names names;
     /* Bytes that may be uploaded again only to save space; see renewal_credit_after(). */

@@ -261,7 +261,9 @@ static void report_outcome(struct backup_owner *o)
     node->bucket_health->renewed_bytes += a->renewed_bytes;
     snprintf(text, sizeof(text), "%s%s", a->problem,
              a->outcome == ATTEMPT_PARTIAL ? "; partial points go on" : "");
-    if (is_nearly_complete)
+    if (is_nearly_complete && a->complete.state == POINT_BROKEN)
+        snprintf(text, sizeof(text), "%s; the points may lack all records of such partitions", a->skipped);
+    else if (is_nearly_complete)
         snprintf(text, sizeof(text), "%s; the points lack only the newest records of such partitions",
                  a->skipped);
     if (a->outcome != ATTEMPT_CATCHING_UP)

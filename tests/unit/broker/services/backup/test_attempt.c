@@ -788,17 +788,19 @@ static void lose_pack_and_leader(int topic_of_pack)
     lose_leader();
 }
 
-/* Such a partition has no copy at hand, which the alert must go on saying. */
-BUCKET_TEST(backup_attempt, skips_no_partition_that_the_bucket_has_lost)
+/* Such a partition has no copy at hand, which the alert must go on saying. The other topics still get points that a restore takes. */
+BUCKET_TEST(backup_attempt, stays_broken_while_a_lost_partition_is_skipped)
 {
     lose_pack_and_leader(0);
     for (int i = 0; i < 2; i++, end_owner()) {
-        expect_partial_point("down-0 has no leader");
+        const struct restore_point point = expect_point();
+
+        CHECK(point_is_nearly_complete(&point));
         CHECK_EQ(x.attempt.complete.state, POINT_BROKEN);
     }
 }
 
-BUCKET_TEST(backup_attempt, skips_a_partition_although_the_bucket_has_lost_another)
+BUCKET_TEST(backup_attempt, is_mended_although_another_partition_is_skipped)
 {
     lose_pack_and_leader(1);
     const struct restore_point point = expect_point();

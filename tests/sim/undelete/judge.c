@@ -68,15 +68,17 @@ static bool is_listed(struct undelete_ledger *l, const struct reading *r, int64_
 }
 
 /* Returns true if a command has listed the transaction that the leader reports as aborted from `first` on. A
- * replica that was copied after a trim knows the producer's first transaction only from the log's start on. */
+ * replica that was copied after a trim or a compaction knows a transaction only from its first remaining batch on. */
 static bool is_abort_listed(struct undelete_ledger *l, const struct reading *r, int64_t producer_id,
                             int64_t first)
 {
-    bool may_begin_earlier = true;
+    const int64_t removed_below = r->topic->is_compacted ? first : r->start;
+    int64_t earliest = 0;
 
     each (other, r->records)
-        may_begin_earlier &= other->offset >= first || l->records.v[other->record].producer_id != producer_id;
-    for (int64_t earlier = 0; may_begin_earlier && earlier < r->start; earlier++)
+        if (other->offset < first && l->records.v[other->record].producer_id == producer_id)
+            earliest = other->offset + 1;
+    for (int64_t earlier = earliest; earlier < removed_below; earlier++)
         if (is_listed(l, r, producer_id, earlier))
             return true;
     return is_listed(l, r, producer_id, first);
@@ -110,8 +112,10 @@ static void judge_read_record(struct undelete_ledger *l, const struct reading *r
         const bool may_be_lost = !(promised_lineage_of(r->topic) & bit_of(writer));
 
         DEMAND(r, may_be_lost || is_abort_listed(l, r, sent->producer_id, found->aborted_from),
-               "the committed record %d at offset %" PRId64 " is aborted, and no command has listed it",
-               found->record, found->offset);
+               "the committed record %d at offset %" PRId64
+               " is aborted, and no command has listed the transaction of producer %" PRId64
+               " from offset %" PRId64,
+               found->record, found->offset, sent->producer_id, found->aborted_from);
         tally_add(TALLY_undelete_committed_records_listed, 1);
     }
 }

@@ -14,6 +14,7 @@ from harness.node import BROKER, CONTROLLER, weir, weir_program
 from harness.wait import LIMIT, until
 from migration.production import KAFKA_COMPLAINTS
 from real.controllers import FREQUENT_SNAPSHOTS, METADATA_LOG
+from real.monitored import http_get, serve_metrics
 
 pytestmark = [pytest.mark.kafka, pytest.mark.soak]
 old_and_new = pytest.mark.parametrize("version", [kafka.OLDER_VERSIONS[0], kafka.VERSION])
@@ -202,10 +203,12 @@ def test_a_running_broker_of_a_weir_cluster_follows_kafkas_controller(tmp_path, 
     cluster = mixed_cluster(tmp_path, dynamic=dynamic, settings=FREQUENT_SNAPSHOTS)
     one, two, controller = cluster.nodes
     controller.switch_to(weir_program)
+    serve_metrics(two)
     clients.create_topic(cluster.start(), "before", 100, replicas=2)
     controller.kill()
     start_as_kafka(controller, kafka.VERSION)
     clients.create_topic(cluster, "after", replicas=2)
+    until("broker 2 no longer takes the controller for dead", lambda: "\nweir_quorum_leader_known 1\n" in http_get(two.metrics_port, "/metrics"))
     two.stop()  # Kafka allows that only when the heartbeats of the other broker have a recent offset
     assert "broker 2 to shut down has been granted" in controller.output()
     start_as_kafka(two, kafka.VERSION)

@@ -2,7 +2,6 @@
 #pragma once
 #include "base/containers/list.h"
 #include "base/mem.h"
-#include <dirent.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <sys/socket.h>
@@ -16,10 +15,8 @@
 #undef va_start
 #define va_start(arguments, ...) __builtin_va_start(arguments, 0)
 
-/* dirfd() can't fail for an open directory. */
-unsigned short descriptor_of(DIR *directory);
-#undef dirfd
-#define dirfd(directory) descriptor_of(directory)
+/* dirfd() can't fail for an open directory. Under another name, the analyzer doesn't assume that it does. */
+#define dirfd descriptor_of_directory
 
 /* glibc passes an address in a transparent union, and the analyzer doesn't see that these functions write through one. */
 struct sockaddr *written_address(struct sockaddr *address);

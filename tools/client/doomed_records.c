@@ -388,7 +388,6 @@ static bool show(struct doomed *d, const char *heading)
 
     measure(d);
     read_groups(d);
-    ASSERT(d->topics.n > 0);
     qsort(d->topics.v, (size_t)d->topics.n, sizeof(*d->topics.v), compare_harm);
     each (topic, d->topics) {
         if (topic->records == 0 && topic->n_unmeasured == 0)

@@ -267,7 +267,8 @@ static char **join_command_words(struct tool *t, int argc, char **argv)
     struct bytes why = {.heap = t->heap};
     struct flags f = {0};
 
-    /* Parsing ends at the first other flag. The chosen command reports the errors. */
+    /* Parsing stops at the first flag that doesn't choose the cluster, such as --json. Errors are ignored here,
+     * because parse_arguments() reports them later. */
     if (argc > 2)
         (void)flags_parse(&f, connection_flags, argc - 2, argv + 2, argc, &t->arena, &why);
     bytes_drop(&why);

@@ -11,7 +11,7 @@
 #define heap_str(...)         strdup(heap_str(__VA_ARGS__))
 #define heap_free(heap, p)    ((void)(heap), free(p))
 
-/* The analyzer doesn't know the built-in function behind C23's va_start(). */
+/* With C23's own va_start(), the analyzer takes every va_list for uninitialized. It understands the older built-in function. */
 #undef va_start
 #define va_start(arguments, ...) __builtin_va_start(arguments, 0)
 

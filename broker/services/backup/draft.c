@@ -529,7 +529,7 @@ static void begin_lineage(struct draft *d, struct io *io, uint32_t first_point)
 
 /* Returns true if a partition was skipped that hasn't been uploaded whole. After a loss of objects, that partition may
  * lack all its records in the bucket, and not only the newest ones. */
-static bool has_skipped_a_base(const struct draft *d)
+static bool has_skipped_partition_without_backup(const struct draft *d)
 {
     each (entry, d->entries) {
         const bool is_uploaded = chain_has_runs(&entry->chain) && entry->chain.has_caught_up;
@@ -547,9 +547,9 @@ static void add_fields_of_point(struct draft *d, const struct publication *p, st
     point->partial_why = SLICE(p->partial_why);
     if (point_is_partial(point))
         point->last_complete = point_is_nearly_complete(point) ? d->last.complete : d->last.usable;
-    /* A usable point becomes the last usable point itself. That ends the alert about lost objects, unless a
-     * partition that couldn't commit has yet to replace its objects. */
-    const bool replaces_losses = point_is_usable(point) && !has_skipped_a_base(d);
+    /* A new usable point replaces the point whose objects were lost, so the alert about that loss ends. But the
+     * alert goes on while a skipped partition, such as one without a leader, hasn't been uploaded again. */
+    const bool replaces_losses = point_is_usable(point) && !has_skipped_partition_without_backup(d);
 
     point->receipt.is_broken = d->is_broken && !replaces_losses;
     describe_point(d, p->metadata->image, point);

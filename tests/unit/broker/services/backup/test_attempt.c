@@ -774,7 +774,7 @@ BUCKET_TEST(backup_attempt, takes_a_new_base_after_a_lost_pack)
     end_owner();
 }
 
-/* The bucket loses the pack of one of two topics, and the first topic loses its leader. */
+/* The topic "down" loses its leader. The bucket loses an object with records of "down" if `topic_of_pack` is 0, or of "up" if it is 1. */
 static void lose_pack_and_leader(int topic_of_pack)
 {
     add_topic("down", 1, 10);
@@ -788,7 +788,8 @@ static void lose_pack_and_leader(int topic_of_pack)
     lose_leader();
 }
 
-/* Such a partition has no copy at hand, which the alert must go on saying. The other topics still get points that a restore takes. */
+/* The bucket has lost a partition's records, and the partition has no leader that could upload them again. So the backup stays reported as
+ * broken. The points are still nearly complete, so that a restore of the other topics takes them. */
 BUCKET_TEST(backup_attempt, stays_broken_while_a_lost_partition_is_skipped)
 {
     lose_pack_and_leader(0);

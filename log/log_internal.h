@@ -106,10 +106,9 @@ enum log_dirty {
  * restarts. */
 struct log_damage {
     struct ranges ranges; /* the damaged offsets; see log_damage() */
-    /* `reindex_from` and `compact_from` note the work that is left after a repair has put batches back into
-     * the log. Each is INT64_MAX if no such work is left. */
-    int64_t reindex_from; /* the producer state and .txnindex lack the repaired batches from this offset on */
-    int64_t compact_from; /* compaction hasn't seen the repaired batches from this offset on */
+    /* From this offset on, the producer state and .txnindex lack the batches that a repair has put back;
+     * INT64_MAX if they lack none. */
+    int64_t reindex_from;
 
     /* Before this offset, the log may have missed tombstones that its leader has already removed; 0 if it has
      * missed none (clean/purges.h). */
@@ -132,6 +131,10 @@ struct log_manifest {
     int64_t required_end;
     struct offset_range recovered_tail;
     int64_t purged_below; /* the log lacks no tombstone or marker from this offset on (clean/purges.h) */
+    /* Compaction hasn't seen the batches from this offset on, whatever cleaner-offset-checkpoint says. That
+     * file lies outside the log's directory, so it may date from before a truncation or a repair. INT64_MAX
+     * leaves the answer to the file, as for a log that Kafka has written. */
+    int64_t compact_from;
     /* How many repairs may have changed the log's batches (log_amendments()); not saved on disk. */
     uint16_t amendments;
     uint8_t n_writers; /* how many running syncs are writing a manifest file */

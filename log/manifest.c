@@ -122,6 +122,7 @@ void log_note_written_by_kafka(struct log *log)
     if (log_doubt(log) != DOUBT_NO_MANIFEST || log_damage_state(log)->missed_purges_below > 0)
         return;
     log->manifest.doubt = DOUBT_FROM_KAFKA;
+    log->manifest.compact_from = INT64_MAX;
     log->manifest.dirty = true;
 }
 
@@ -319,7 +320,7 @@ void log_manifest_encode(struct log *log, int64_t start, struct manifest_tip *ti
                          .past = own->past,
                          .start = start,
                          .reindex_from = damage->reindex_from,
-                         .compact_from = damage->compact_from,
+                         .compact_from = own->compact_from,
                          .purged_below = own->purged_below,
                          .missed_purges_below = damage->missed_purges_below,
                          .tip = *tip,
@@ -365,11 +366,9 @@ void log_manifest_restore(struct log *log, const struct manifest *m)
     epochs_merge(&log->epochs, &m->epochs);
 
     /* Most logs have never had damage, and need no struct log_damage. */
-    const bool has_work_after_repair = m->reindex_from < INT64_MAX || m->compact_from < INT64_MAX;
-    if (m->damage.n > 0 || has_work_after_repair || m->missed_purges_below > 0) {
+    if (m->damage.n > 0 || m->reindex_from < INT64_MAX || m->missed_purges_below > 0) {
         ranges_add_all(&log_damage_edit(log)->ranges, log->env->heap, &m->damage);
         log->damage->reindex_from = m->reindex_from;
-        log->damage->compact_from = m->compact_from;
         log->damage->missed_purges_below = m->missed_purges_below;
     }
     log->manifest = (struct log_manifest){.tip = m->tip,
@@ -377,6 +376,7 @@ void log_manifest_restore(struct log *log, const struct manifest *m)
                                           .generation = m->tip.generation,
                                           .described_end = m->tip.active.row.end,
                                           .purged_below = m->purged_below,
+                                          .compact_from = m->compact_from,
                                           .past = (uint8_t)m->past,
                                           .doubt = (uint8_t)doubt,
                                           .compacted = m->compacted};
@@ -465,6 +465,7 @@ enum err log_manifest_save_cut(struct log *log, int64_t start, struct manifest_s
     if (log->is_metadata)
         return E_OK;
     log->manifest.dirty = true;
+    log->manifest.compact_from = min(log->manifest.compact_from, last.row.end);
     bytes_init(&bytes, log->env->heap);
     log_manifest_encode(log, start, &tip, &bytes);
 

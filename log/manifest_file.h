@@ -41,8 +41,8 @@ struct manifest {
     bool compacted;
     enum past_state past;
     int64_t start;
-    /* After a repair: the offset from which the producer state and .txnindex lack the repaired batches, and
-     * the offset from which compaction hasn't seen them. See struct log_damage in log_internal.h. */
+    /* The offset from which the producer state and .txnindex lack repaired batches, and the offset from which
+     * compaction hasn't seen the log's batches. See log_internal.h. */
     int64_t reindex_from, compact_from;
     /* Below `purged_below`, compaction may have removed tombstones or markers. Below `missed_purges_below`,
      * the log may have missed such records while it copied another log. See clean/purges.h. */

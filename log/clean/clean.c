@@ -119,16 +119,6 @@ static bool find_undated_segment(const struct log *log, uint32_t *i)
     return false;
 }
 
-/* Returns the offset below which the log is known to be compacted. That is `checkpoint`, the offset from
- * cleaner-offset-checkpoint, unless a repair has put batches back before it. Then it is the first repaired
- * offset. */
-static int64_t clean_known_offset(const struct log *log, int64_t checkpoint)
-{
-    int64_t repaired = log_damage_state(log)->compact_from;
-
-    return min(repaired, checkpoint);
-}
-
 /* True unless compaction could hide a loss, or destroy records that a repair needs. */
 static bool may_compact(const struct log *log)
 {
@@ -153,7 +143,8 @@ enum err clean_find_range(const struct log *log, int64_t checkpoint, int64_t sta
         return E_COLD;
 
     struct clean_view summary = summarize_log(log);
-    summary.checkpoint = clean_known_offset(log, checkpoint);
+    /* If the offset were too high, a tombstone could be removed while the value that it deletes stays. */
+    summary.checkpoint = min(checkpoint, log->manifest.compact_from);
     summary.stable_end = stable_end;
     *out = clean_range_of(&summary, c, now_ms);
     summary_drop(log, &summary);
@@ -611,9 +602,8 @@ static enum err on_released(struct log_task *task, enum err err)
         return c->result;
     TRACE(task->log->env->io, log_compacted, task->log->name, (long long)c->map_end,
           (long long)c->progress.records_kept, (long long)c->progress.records_read);
-    /* Compaction has now seen the batches that a repair had put back, as far as the map has reached. */
-    if (log_damage_state(task->log)->compact_from < c->map_end)
-        log_damage_edit(task->log)->compact_from = c->map_end < c->range.upto ? c->map_end : INT64_MAX;
+    task->log->manifest.compact_from = c->map_end;
+    task->log->manifest.dirty = true;
     return E_OK;
 }
 

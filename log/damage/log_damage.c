@@ -2,7 +2,7 @@
  * restarts. */
 #include "log/log_internal.h"
 
-static const struct log_damage NO_DAMAGE = {.reindex_from = INT64_MAX, .compact_from = INT64_MAX};
+static const struct log_damage NO_DAMAGE = {.reindex_from = INT64_MAX};
 
 const struct log_damage *log_damage_state(const struct log *log)
 {

@@ -329,7 +329,7 @@ static void on_switched(struct log_task *task)
         log_note_purges(log, r->range.end);
     }
     if (log->config->cleanup_compact) /* the new batches may have keys that compaction has already handled */
-        state->compact_from = min(state->compact_from, r->range.first);
+        log->manifest.compact_from = min(log->manifest.compact_from, r->range.first);
     adopt_epochs(r, log);
 }
 

@@ -76,6 +76,44 @@ TEST(clean, tombstones_are_kept_for_delete_retention_ms)
     in_sim(3, expire_tombstones, &w);
 }
 
+static void outdate_checkpoint(struct loop *loop, void *arg)
+{
+    struct clean_world *w = arg;
+    struct clean_range range;
+
+    (void)loop;
+    CHECK_OK(clean_world_open(w, w->io));
+    CHECK_OK(clean_world_fill(w, 100, CLEAN_WORLD_KEYS));
+    CHECK_OK(clean_world_clean(w, MAP_BYTES));
+    const int64_t compacted_below = w->checkpoint;
+
+    CHECK_OK(clean_world_fill(w, 100, CLEAN_WORLD_KEYS));
+    CHECK_OK(clean_world_close(w));
+    CHECK_OK(clean_world_open(w, w->io));
+    w->checkpoint = log_end(w->log) - 1; /* as if the log's directory were put back to an earlier day */
+    CHECK_OK(clean_world_find_range(w, log_end(w->log), &range));
+    CHECK_EQ(range.from, compacted_below);
+
+    CHECK_OK(log_truncate(w->log, compacted_below / 2));
+    const int64_t truncated_to = w->n = log_end(w->log);
+
+    w->has_no_producer = true; /* the truncation has taken some of its batches */
+    CHECK_OK(clean_world_fill(w, 200, CLEAN_WORLD_KEYS));
+    CHECK_OK(clean_world_close(w));
+    CHECK_OK(clean_world_open(w, w->io));
+    CHECK_OK(clean_world_find_range(w, log_end(w->log), &range));
+    CHECK_EQ(range.from, truncated_to);
+    CHECK_OK(clean_world_close(w));
+}
+
+/* Batches that compaction hasn't seen stay dirty, even if cleaner-offset-checkpoint has a later offset. Otherwise their tombstones would be
+ * removed, and the deleted values would stay. */
+TEST(clean, outdated_checkpoint_hides_no_batch)
+{
+    struct clean_world w;
+    in_sim(3, outdate_checkpoint, &w);
+}
+
 static void small_map(struct loop *loop, void *arg)
 {
     struct clean_world *w = arg;

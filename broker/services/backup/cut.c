@@ -198,9 +198,10 @@ static bool is_skippable(const void *arg, struct slice topic, int32_t index)
 
     if (!t || s->in->skippable.n <= 0)
         return false;
+    const struct BackupCutRequest_Skippable wanted = {t->id, index};
     const struct BackupCutRequest_Skippable *found =
-        bsearch(&(struct BackupCutRequest_Skippable){t->id, index}, s->in->skippable.v,
-                (size_t)s->in->skippable.n, sizeof(*s->in->skippable.v), compare_skippable);
+        bsearch(&wanted, s->in->skippable.v, (size_t)s->in->skippable.n, sizeof(*s->in->skippable.v),
+                compare_skippable);
 
     if (found && s->is_unmarked)
         s->is_unmarked[found - s->in->skippable.v] = true;

@@ -47,7 +47,7 @@ static int setting_order(const void *a, const void *b)
 
 static struct present_topic *find_topic(struct tool *t, struct apply *s, struct slice name)
 {
-    return present_topic_find(s->have.v, s->have.n, arena_str(&t->arena, name));
+    return (struct present_topic *)present_topic_find(s->have.v, s->have.n, arena_str(&t->arena, name));
 }
 
 /* As for `weir topics --describe`, the replication factor of a topic is that of its partition 0. */

@@ -263,7 +263,7 @@ static int compare_name_with_topic(const void *name, const void *topic)
     return strcmp(name, ((const struct present_topic *)topic)->name);
 }
 
-struct present_topic *present_topic_find(const struct present_topic *have, int n, const char *name)
+const struct present_topic *present_topic_find(const struct present_topic *have, int n, const char *name)
 {
     return n ? bsearch(name, have, (size_t)n, sizeof(*have), compare_name_with_topic) : NULL;
 }

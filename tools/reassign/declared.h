@@ -59,7 +59,7 @@ bool declared_parse(struct arena *a, struct slice json, struct declared *out, co
  * changes by itself, such as leaders. */
 void declared_write(const struct present_topic *have, int n, struct bytes *out);
 /* Finds a topic in `have`, which must be sorted by name. Returns NULL if there is no such topic. */
-struct present_topic *present_topic_find(const struct present_topic *have, int n, const char *name);
+const struct present_topic *present_topic_find(const struct present_topic *have, int n, const char *name);
 /* Returns the changes that turn the cluster's topics `have`, sorted by name, into the declared topics `want`.
  * With `prune`, topics that aren't declared are deleted. */
 struct differences differences_find(struct arena *a, const struct declared *want,

@@ -107,6 +107,9 @@ class Newcomer:
 
     def install(self, release):
         bootstrap(self.root, release, "apt", ["make", "passwd", "sudo", *SYSTEMD])
+        # Debian's installer and images add the security updates too. Debian 12 has clang-22 only there.
+        mirror = (sources := self.root / "etc/apt/sources.list").read_text().split()[1]
+        sources.write_text(f"deb {mirror} {release} main\ndeb {mirror}-security {release}-security main\n")
         shutil.copy("/etc/hosts", self.root / "etc/hosts")
         (self.root / "etc/sudoers.d/user").write_text("user ALL=(ALL) NOPASSWD: ALL\n")
         copy_sources(self.sources)

@@ -106,8 +106,8 @@ enum log_dirty {
  * restarts. */
 struct log_damage {
     struct ranges ranges; /* the damaged offsets; see log_damage() */
-    /* From this offset on, the producer state and .txnindex lack the batches that a repair has put back;
-     * INT64_MAX if they lack none. */
+    /* After a repair, the producer state and .txnindex must be rebuilt from this offset on. INT64_MAX if no
+     * rebuild is due. */
     int64_t reindex_from;
 
     /* Before this offset, the log may have missed tombstones that its leader has already removed; 0 if it has
@@ -131,9 +131,10 @@ struct log_manifest {
     int64_t required_end;
     struct offset_range recovered_tail;
     int64_t purged_below; /* the log lacks no tombstone or marker from this offset on (clean/purges.h) */
-    /* Compaction hasn't seen the batches from this offset on, whatever cleaner-offset-checkpoint says. That
-     * file lies outside the log's directory, so it may date from before a truncation or a repair. INT64_MAX
-     * leaves the answer to the file, as for a log that Kafka has written. */
+    /* The log isn't compacted from this offset on. The next compaction begins here, or at the offset in
+     * cleaner-offset-checkpoint if that is lower. The checkpoint file alone isn't enough: it may still say
+     * 4224 after the log was truncated to 4002. INT64_MAX means that only the checkpoint file counts, as for
+     * a log that Kafka has written. */
     int64_t compact_from;
     /* How many repairs may have changed the log's batches (log_amendments()); not saved on disk. */
     uint16_t amendments;

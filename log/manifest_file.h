@@ -41,9 +41,8 @@ struct manifest {
     bool compacted;
     enum past_state past;
     int64_t start;
-    /* The offset from which the producer state and .txnindex lack repaired batches, and the offset from which
-     * compaction hasn't seen the log's batches. See log_internal.h. */
-    int64_t reindex_from, compact_from;
+    int64_t reindex_from; /* the producer state and .txnindex must be rebuilt from this offset on */
+    int64_t compact_from; /* the log isn't compacted from this offset on */
     /* Below `purged_below`, compaction may have removed tombstones or markers. Below `missed_purges_below`,
      * the log may have missed such records while it copied another log. See clean/purges.h. */
     int64_t purged_below, missed_purges_below;

@@ -143,7 +143,8 @@ enum err clean_find_range(const struct log *log, int64_t checkpoint, int64_t sta
         return E_COLD;
 
     struct clean_view summary = summarize_log(log);
-    /* If the offset were too high, a tombstone could be removed while the value that it deletes stays. */
+    /* Compaction deletes a key's old value only if it reads the key's tombstone in the dirty part. If the
+     * dirty part began too late, the tombstone would expire, and the old value would stay. */
     summary.checkpoint = min(checkpoint, log->manifest.compact_from);
     summary.stable_end = stable_end;
     *out = clean_range_of(&summary, c, now_ms);

@@ -107,7 +107,7 @@ class Newcomer:
 
     def install(self, release):
         bootstrap(self.root, release, "apt", ["make", "passwd", "sudo", *SYSTEMD])
-        # Debian's installer and images add the security updates too. Debian 12 has clang-22 only there.
+        # Add the repository of security updates, as Debian's installer does. On Debian 12, only that repository has clang-22.
         mirror = (sources := self.root / "etc/apt/sources.list").read_text().split()[1]
         sources.write_text(f"deb {mirror} {release} main\ndeb {mirror}-security {release}-security main\n")
         shutil.copy("/etc/hosts", self.root / "etc/hosts")

@@ -26,7 +26,9 @@ def is_content(target, may_warn_of_loss, has_tiny_disks=False):
     status = target.weir("status --json", code=None)
     if status.returncode != 1:
         return status.returncode == 0
-    allowed = [text for text, is_allowed in {" may be lost: ": may_warn_of_loss, " filling a disk: ": has_tiny_disks}.items() if is_allowed]
+    allowed = [" may be lost: "] if may_warn_of_loss else []
+    if has_tiny_disks:
+        allowed.append(" filling a disk: ")
     return all(found["level"] == "OK" or any(text in found["what"] for text in allowed) for found in json.loads(status.stdout)["findings"])
 
 

@@ -111,7 +111,7 @@ enum err clean_world_append(struct clean_world *w, int n, int keys)
     CHECK(n <= BATCH_RECORDS_MAX && w->n + n <= CLEAN_WORLD_RECORDS);
     generate_records(w, n, keys, v, text);
     batch_spec_init(&spec);
-    /* Some batches come from an idempotent producer, whose last batch compaction keeps. */
+    /* One batch in four comes from an idempotent producer. Compaction must keep that producer's last batch. */
     if (test_random_below(&w->random, 4) == 0 && !w->has_no_producer) {
         spec.producer_id = 77;
         spec.producer_epoch = 0;

@@ -24,7 +24,7 @@ struct clean_world {
     int64_t recovery;     /* recovery point; a restart doesn't scan the records below it */
     int64_t synced;       /* a power cut loses no record before it */
     bool same_boot;       /* only the process crashed */
-    bool has_no_producer; /* no further batch comes from the idempotent producer */
+    bool has_no_producer; /* if true, new batches have no producer id */
     int32_t sequence;
     enum codec codec;                   /* of batches appended from now on */
     struct clean_world_record *records; /* the model, indexed by offset; survives crashes of the node */

@@ -90,14 +90,14 @@ static void outdate_checkpoint(struct loop *loop, void *arg)
     CHECK_OK(clean_world_fill(w, 100, CLEAN_WORLD_KEYS));
     CHECK_OK(clean_world_close(w));
     CHECK_OK(clean_world_open(w, w->io));
-    w->checkpoint = log_end(w->log) - 1; /* as if the log's directory were put back to an earlier day */
+    w->checkpoint = log_end(w->log) - 1; /* too high, as after a restore of only the partition's directory */
     CHECK_OK(clean_world_find_range(w, log_end(w->log), &range));
     CHECK_EQ(range.from, compacted_below);
 
     CHECK_OK(log_truncate(w->log, compacted_below / 2));
     const int64_t truncated_to = w->n = log_end(w->log);
 
-    w->has_no_producer = true; /* the truncation has taken some of its batches */
+    w->has_no_producer = true; /* after the truncation, the log would refuse the producer's next sequence */
     CHECK_OK(clean_world_fill(w, 200, CLEAN_WORLD_KEYS));
     CHECK_OK(clean_world_close(w));
     CHECK_OK(clean_world_open(w, w->io));
@@ -106,9 +106,8 @@ static void outdate_checkpoint(struct loop *loop, void *arg)
     CHECK_OK(clean_world_close(w));
 }
 
-/* Batches that compaction hasn't seen stay dirty, even if cleaner-offset-checkpoint has a later offset. Otherwise their tombstones would be
- * removed, and the deleted values would stay. */
-TEST(clean, outdated_checkpoint_hides_no_batch)
+/* Compaction begins at the first batch that was never compacted, even if cleaner-offset-checkpoint has a higher offset. */
+TEST(clean, too_high_checkpoint_skips_no_batch)
 {
     struct clean_world w;
     in_sim(3, outdate_checkpoint, &w);

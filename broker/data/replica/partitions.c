@@ -34,12 +34,24 @@ void partition_configure(struct partitions *ps, struct partition *p, struct slic
     report_sync(p);
 }
 
+/* Returns true if Kafka was the last to write the partition's log. The epoch journal says so, but it has no
+ * entry for an only replica. There the log directory has to tell. */
+static bool is_log_from_kafka(const struct partitions *ps, const struct partition *p,
+                              const struct image_topic *topic)
+{
+    const struct image_partition *ip = image_partition(topic, p->id.index);
+
+    if (ip && ip->n_replicas == 1)
+        return store_dir_was_written_by_kafka(ps->store, p->open);
+    return partition_is_written_by_kafka(p);
+}
+
 /* Tells a log that was just loaded what the broker knows of its history, which decides how far a log without
  * a manifest is in doubt. A gap is harmless only where compaction has run. Kafka notes its compaction only at
  * the end of a pass, and a stop interrupts the pass. So any closed segment from Kafka counts as compacted. */
-static void judge_unverified_log(struct partitions *ps, struct partition *p)
+static void judge_unverified_log(struct partitions *ps, struct partition *p, const struct image_topic *topic)
 {
-    const bool is_from_kafka = partition_is_written_by_kafka(p);
+    const bool is_from_kafka = is_log_from_kafka(ps, p, topic);
 
     if (partition_may_be_compacted(ps, p))
         log_doubt_gaps(p->log, is_from_kafka ? INT64_MAX : store_compacted_below(ps->store, p->open));
@@ -69,7 +81,7 @@ static void on_loaded(struct serving_loop *owner, struct open_log *o, const stru
                      (int32_t)config_int(owner->config, C_replica_lag_time_max_ms));
     p->rep.hw = max(p->rep.hw, log_start(p->log)); /* only committed records were deleted */
     followed_epoch_load(ps, p);
-    judge_unverified_log(ps, p);
+    judge_unverified_log(ps, p, topic);
     move_init_partition(p);
     waits_init_partition(p);
     watchers_init_partition(p);

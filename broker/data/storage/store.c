@@ -446,6 +446,11 @@ bool store_was_closed_cleanly(const struct store *st, const struct open_log *o)
     return st->dirs[o->stored->dir].past.is_complete;
 }
 
+bool store_dir_was_written_by_kafka(const struct store *st, const struct open_log *o)
+{
+    return st->dirs[o->stored->dir].past.written_by_kafka;
+}
+
 struct uuid store_dir_id(const struct store *st, const struct open_log *o)
 {
     return st->dirs[o->stored->dir].id;

@@ -124,6 +124,8 @@ void store_offsets_changed(struct store *st);
 enum err store_delete_records(struct store *st, struct open_log *o, int64_t offset);
 /* Deletes the log's expired segments soon. Call it when the result of store_ops.retention_end has risen. */
 void store_check_retention(struct open_log *o);
+/* Returns true if Kafka was the last to use the log's directory before this process started. */
+bool store_dir_was_written_by_kafka(const struct store *st, const struct open_log *o);
 /* Returns the offset up to which the log is compacted, or -1 if the log was never compacted. */
 int64_t store_compacted_below(const struct store *st, const struct open_log *o);
 /* Keeps any compaction of the log from beginning during the next `ms` milliseconds. */

@@ -1,4 +1,5 @@
 /* A node on log directories that Kafka has used, or will use. */
+#include "base/trace.h"
 #include "log/dir/checkpoint.h"
 #include "tests/unit/broker/support/node_world.h"
 
@@ -44,6 +45,22 @@ TEST(kafka_directories, a_stale_topic_checkpoint_does_not_count)
         node_world_stop(w);
     }
     CHECK_EQ(sim_file_size(w->sim, 1, "/data/0/weir-from-kafka"), 0);
+    node_world_drop(w);
+}
+
+/* Kafka leaves no manifest. That is no reason to warn of lost records, even if no other replica can confirm the log. */
+TEST(kafka_directories, an_only_replica_from_kafka_causes_no_warning)
+{
+    struct node_world *w = stopped_node(1);
+
+    put_text(w, "/data/0/" CHECKPOINT_RECOVERY, "0\n1\nt 0 10\n");
+    for (int i = 0; i < 2; i++) {
+        node_world_start(w);
+        CHECK_EQ(node_offset(w, "t", 0, LATEST), 10);
+        node_run(w, 5000);
+        CHECK_EQ(trace_count(io_trace(w->whole->io), TR_log_believed), 0);
+        node_world_stop(w);
+    }
     node_world_drop(w);
 }
 

@@ -252,9 +252,12 @@ static void on_stale_rows_replaced(struct msg *call)
  * pool. */
 static enum err open_copy(struct directory_move *m, struct log *copy)
 {
-    const struct log_dir_last_run *past = &m->store->dirs[m->target->dir].past;
+    const bool from_kafka = m->store->dirs[m->target->dir].past.from_kafka;
+    /* No checkpoint says how the copy was left, so assume a power cut. As with a follower, records that
+     * recovery cuts off can be copied again. */
     struct log_start from = {.start = -1,
-                             .past = {.clean = true, .same_boot = true, .from_kafka = past->from_kafka}};
+                             .is_replicated = true,
+                             .past = {.clean = false, .same_boot = false, .from_kafka = from_kafka}};
     enum err err = log_load(copy, &from);
 
     m->starts_over = !err && !log_is_verified(copy); /* rule 5 */

@@ -644,6 +644,43 @@ static int crash_during_move(struct node_world *w, char copy[static 128])
     return from;
 }
 
+static void add_segment_size(void *sum, const char *path, bool is_dir, int64_t size)
+{
+    if (strstr(path, "/t-0/") && strstr(path, ".log"))
+        *(int64_t *)sum += size;
+}
+
+/* A power cut can lose a page of a copy, and keep later pages. Such a copy stays while its replica is offline. When the move continues, the
+ * broker doesn't blame the disk for the hole, and the replica arrives whole. */
+TEST(directory_moves, a_copy_that_a_power_cut_has_torn_is_no_damage)
+{
+    enum { PAGE = 4096 };
+    static char bytes[1 << 20];
+    struct node_world *w = world(3, "replica.alter.log.dirs.io.max.bytes.per.second=200000");
+    char copy[128] = "";
+    const int from = crash_during_move(w, copy);
+    const int64_t size = size_in(w, from);
+    int64_t arrived = 0;
+    size_t len;
+
+    CHECK_OK(sim_file_read(w->sim, 1, copy, 0, bytes, sizeof(bytes), &len));
+    memset(bytes + len - 2 * PAGE, 0, PAGE); /* in the last batch */
+    CHECK_OK(sim_file_put(w->sim, 1, copy, bytes, len));
+    sim_disk_forbid(w->sim, 1, from ? "/data/1/t-0/" : "/data/0/t-0/");
+    node_world_start(w);
+    node_run(w, 1000);
+    node_world_stop(w);
+    sim_disk_forbid(w->sim, 1, NULL);
+    node_world_start(w);
+    node_run(w, 10000);
+    CHECK_EQ(trace_count(io_trace(w->whole->io), TR_log_damaged), 0);
+    CHECK_EQ(trace_count(io_trace(w->whole->io), TR_log_tail_damaged), 0);
+    sim_files(w->sim, 1, other_dir(from), add_segment_size, &arrived);
+    CHECK_EQ(arrived, size);
+    CHECK_EQ(dir_in_metadata(w), 1 - from);
+    node_world_drop(w);
+}
+
 static const char *const UNREADABLE[] = {"", "/t-0/"}; /* the whole log directory, or only the replica */
 
 /* After a crash, an unfinished copy stays while its replica is offline, because the copy may have the only records that are left. */

@@ -19,5 +19,5 @@ def helm(*words, code=0, **values):
 
 def old_chart(directory):
     """Unpacks the chart of the last release, and returns its path."""
-    run("bash", "-o", "pipefail", "-c", f"git archive {last_release()} deploy/kubernetes | tar -x -C '{directory}'", cwd=ROOT)
+    run("bash", "-o", "pipefail", "-c", f"git archive {last_release()} deploy/kubernetes deploy/monitoring | tar -x -C '{directory}'", cwd=ROOT)
     return directory / "deploy/kubernetes"

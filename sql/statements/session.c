@@ -170,6 +170,7 @@ struct sql_fields sql_types_in(const struct sql_session *session, struct arena *
 
 void sql_add_edit(struct sql_run *r, struct sql_edit edit)
 {
+    edit.name = arena_str(r->arena, SLICE(edit.name));
     *vector_add(r->arena, &r->edits) = edit;
 }
 

@@ -117,13 +117,14 @@ posix-build:
 programs = $(BUILD) V=$(1) $(addprefix build/$(1)/,weir weir-console $(2))
 test-build:
 	@$(call programs,$(V),unit unit_uv sim)
-$(B)/slow_syncs.so $(B)/slow_closes.so $(B)/count_calls.so: $(B)/%.so: tests/harness/%.c
+PRELOADED := $(if $(filter linux,$(SYSTEM)),slow_syncs.so slow_closes.so count_calls.so)
+$(addprefix $(B)/,$(PRELOADED)): $(B)/%.so: tests/harness/%.c
 	@mkdir -p $(@D)
 	$(CC) $(ALL_CFLAGS) -fPIC -shared $< -o $@
 integration-build:
-	@$(call programs,$(V),wire_gen schema_probe sql_probe unit_uv $(if $(filter linux,$(SYSTEM)),slow_syncs.so slow_closes.so count_calls.so))
+	@$(call programs,$(V),wire_gen schema_probe sql_probe unit_uv $(PRELOADED))
 asan-build:
-	@$(call programs,asan,wire_gen schema_probe sql_probe unit unit_uv sim)
+	@$(call programs,asan,wire_gen schema_probe sql_probe unit unit_uv sim $(PRELOADED))
 deploy-build: packages deb
 	cd tests && /usr/bin/python3 -m deploy.debian
 tsan-build:

@@ -17,7 +17,8 @@ def pytest_configure(config):
     reports = config.stash[REPORTS] = Path(tempfile.mkdtemp(prefix="weir-sanitizer-"))
     config.add_cleanup(lambda: shutil.rmtree(reports))
     common = f"log_path={reports}/report:exitcode=99:print_summary=1"
-    os.environ.update(ASAN_OPTIONS=common, TSAN_OPTIONS=f"{common}:suppressions={Path(__file__).with_name('tsan.supp')}",
+    os.environ.update(ASAN_OPTIONS=f"{common}:verify_asan_link_order=0",  # some tests load a library of their own first
+                      TSAN_OPTIONS=f"{common}:suppressions={Path(__file__).with_name('tsan.supp')}",
                       UBSAN_OPTIONS=f"{common}:print_stacktrace=1")
 
 

@@ -27,7 +27,7 @@ static void *new_message(struct pb_lexer *l, const ProtobufCMessageDescriptor *t
 {
     ProtobufCMessage *message = arena_alloc(l->work->arena, type->sizeof_message);
 
-    type->message_init(message);
+    protobuf_c_message_init(type, message);
     return message;
 }
 

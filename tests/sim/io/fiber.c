@@ -119,9 +119,26 @@ void fiber_leave(struct fibers *fs)
     SWITCH_END(f->fake, &fs->main_bottom, &fs->main_size);
 }
 
+/* AddressSanitizer keeps a fiber's local variables in a "fake stack" of some megabytes, and frees that only when the fiber leaves for good. An
+ * abandoned fiber never does. So this reports such a last visit, without a real switch. */
+__attribute__((no_sanitize_address, noinline)) static void free_fake_stack(struct fiber *f)
+{
+#ifdef WITH_ASAN
+    void *own_fake;
+    const void *own_bottom;
+    size_t own_size;
+
+    SWITCH_START(&own_fake, f->stack, LOOP_STACK_BYTES);
+    SWITCH_END(f->fake, &own_bottom, &own_size);
+    SWITCH_START(NULL, own_bottom, own_size);
+    SWITCH_END(own_fake, NULL, NULL);
+#endif
+}
+
 void fiber_drop(struct fibers *fs, struct fiber *f)
 {
     ASSERT(fs->cur != f);
+    free_fake_stack(f);
     ASAN_UNPOISON_MEMORY_REGION(f->stack, LOOP_STACK_BYTES); /* abandoned frames are still poisoned */
     f->next = fs->spare;
     fs->spare = f;

@@ -85,7 +85,7 @@ static struct record_partition_change make_change(struct maker *m, const struct 
 
 static struct ConfigRecord make_config(struct maker *m)
 {
-    struct ConfigRecord c;
+    struct ConfigRecord c = {.owner = one_in(m, 4) ? SLICE("User:u") : SLICE_NULL};
 
     m->resource = one_in(m, 2) ? CONFIG_TOPIC : one_in(m, 4) ? CONFIG_GROUP : CONFIG_BROKER;
     c.resource_type = (int8_t)number_or_odd(m, 8, m->resource);

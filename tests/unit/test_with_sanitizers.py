@@ -6,7 +6,8 @@ from harness.process import run
 
 SLICES = 8  # `make soak` can continue after each
 
-pytestmark = [pytest.mark.soak, pytest.mark.timeout(3600)]
+# Beside the other parts of the soak, these tests may get only a tenth of a core.
+pytestmark = [pytest.mark.soak, pytest.mark.timeout(4 * 3600)]
 
 
 @pytest.mark.parametrize("command", ["unit -q", "unit_uv"])

@@ -121,7 +121,7 @@ void fiber_leave(struct fibers *fs)
 
 /* AddressSanitizer keeps a fiber's local variables in a "fake stack" of some megabytes, and frees that only when the fiber leaves for good. An
  * abandoned fiber never does. So this reports such a last visit, without a real switch. */
-__attribute__((no_sanitize_address, noinline)) static void free_fake_stack(struct fiber *f)
+static void free_fake_stack(struct fiber *f)
 {
 #ifdef WITH_ASAN
     void *own_fake;

@@ -1,5 +1,13 @@
 #include "proto/protobuf.h"
 
+void *protobuf_new(const ProtobufCMessageDescriptor *type, struct arena *a)
+{
+    void *message = arena_alloc(a, type->sizeof_message);
+
+    protobuf_c_message_init(type, message);
+    return message;
+}
+
 void protobuf_encode(const ProtobufCMessage *message, struct bytes *out)
 {
     protobuf_c_message_pack(message, bytes_more(out, protobuf_c_message_get_packed_size(message)));

@@ -4,6 +4,9 @@
 #include "base/mem.h"
 #include <protobuf-c/protobuf-c.h>
 
+/* Returns a message of this type with its default values, allocated from the arena, which must have room. */
+void *protobuf_new(const ProtobufCMessageDescriptor *type, struct arena *a);
+
 /* Encodes the message, and appends the bytes to `out`. */
 void protobuf_encode(const ProtobufCMessage *message, struct bytes *out);
 

@@ -2,6 +2,7 @@
  * error: after the first one, the lexer acts as if the text had ended (tokens.h), so all loops end. */
 #include "base/containers/map.h"
 #include "base/text/utf8.h"
+#include "proto/protobuf.h"
 #include "schema/protobuf/stages.h"
 #include "schema/protobuf/tokens.h"
 
@@ -25,10 +26,7 @@ static void parse_message(struct pb_lexer *l, struct scope outer, char *name);
 
 static void *new_message(struct pb_lexer *l, const ProtobufCMessageDescriptor *type)
 {
-    ProtobufCMessage *message = arena_alloc(l->work->arena, type->sizeof_message);
-
-    protobuf_c_message_init(type, message);
-    return message;
+    return protobuf_new(type, l->work->arena);
 }
 
 /* Consumes a string literal that is used as a name, such as that of an imported file. */

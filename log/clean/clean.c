@@ -143,8 +143,8 @@ enum err clean_find_range(const struct log *log, int64_t checkpoint, int64_t sta
         return E_COLD;
 
     struct clean_view summary = summarize_log(log);
-    /* Compaction deletes a key's old value only if it reads the key's tombstone in the dirty part. If the
-     * dirty part began too late, the tombstone would expire, and the old value would stay. */
+    /* Compaction collects keys only from summary.checkpoint on. If that offset were beyond a tombstone that
+     * no compaction has read, the key's old value would stay, and return when the tombstone expires. */
     summary.checkpoint = min(checkpoint, log->manifest.compact_from);
     summary.stable_end = stable_end;
     *out = clean_range_of(&summary, c, now_ms);

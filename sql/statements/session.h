@@ -94,8 +94,9 @@ bool sql_session_refresh(struct sql_session *session, struct sql_error *e);
 bool sql_refresh(struct sql_run *r);
 /* Returns copies of those types from CREATE TYPE that the statement `text` may use. */
 struct sql_fields sql_types_in(const struct sql_session *session, struct arena *a, struct slice text);
-/* Adds an edit for sql_commit(). The audit log reads the edits after the commit, which frees parts of the
- * catalog's image. So the name is copied, and the source or definition must not be the image's own. */
+/* Adds an edit for sql_commit(). The audit log reads the edit after the commit, which may have freed entries
+ * of the catalog. So this function copies edit.name, and the caller must allocate edit.source and
+ * edit.definition from r->arena. */
 void sql_add_edit(struct sql_run *r, struct sql_edit edit);
 /* Writes r->edits, the statement's changes of the declarations, to the catalog. `message` becomes the message
  * of the statement's outcome. */

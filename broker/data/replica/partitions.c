@@ -34,8 +34,8 @@ void partition_configure(struct partitions *ps, struct partition *p, struct slic
     report_sync(p);
 }
 
-/* Returns true if Kafka was the last to write the partition's log. The epoch journal says so, but it has no
- * entry for an only replica. There the log directory has to tell. */
+/* Returns true if Kafka was the last to write the partition's log. The epoch journal records that for
+ * partitions with several replicas. For a single replica, ask whether Kafka has used the log directory. */
 static bool is_log_from_kafka(const struct partitions *ps, const struct partition *p,
                               const struct image_topic *topic)
 {

@@ -253,8 +253,8 @@ static void on_stale_rows_replaced(struct msg *call)
 static enum err open_copy(struct directory_move *m, struct log *copy)
 {
     const bool from_kafka = m->store->dirs[m->target->dir].past.from_kafka;
-    /* No checkpoint says how the copy was left, so assume a power cut. As with a follower, records that
-     * recovery cuts off can be copied again. */
+    /* Nothing records whether the copy was closed cleanly, so recover the copy as after a power cut. If
+     * recovery truncates the copy, the move reads those records from the replica again. */
     struct log_start from = {.start = -1,
                              .is_replicated = true,
                              .past = {.clean = false, .same_boot = false, .from_kafka = from_kafka}};

@@ -119,8 +119,8 @@ void fiber_leave(struct fibers *fs)
     SWITCH_END(f->fake, &fs->main_bottom, &fs->main_size);
 }
 
-/* AddressSanitizer keeps a fiber's local variables in a "fake stack" of some megabytes, and frees that only when the fiber leaves for good. An
- * abandoned fiber never does. So this reports such a last visit, without a real switch. */
+/* AddressSanitizer keeps a fiber's local variables in a "fake stack" of some megabytes, and frees the fake stack only when the fiber exits.
+ * Our fibers never exit, but are dropped. So this function tells the sanitizer that `f` is entered and exits, without switching stacks. */
 static void free_fake_stack(struct fiber *f)
 {
 #ifdef WITH_ASAN

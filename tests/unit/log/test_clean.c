@@ -97,7 +97,8 @@ static void outdate_checkpoint(struct loop *loop, void *arg)
     CHECK_OK(log_truncate(w->log, compacted_below / 2));
     const int64_t truncated_to = w->n = log_end(w->log);
 
-    w->has_no_producer = true; /* after the truncation, the log would refuse the producer's next sequence */
+    /* The truncation has removed the producer's last batches, so the log would refuse that producer's next batch as out of order. */
+    w->has_no_producer = true;
     CHECK_OK(clean_world_fill(w, 200, CLEAN_WORLD_KEYS));
     CHECK_OK(clean_world_close(w));
     CHECK_OK(clean_world_open(w, w->io));

@@ -664,7 +664,7 @@ TEST(directory_moves, a_copy_that_a_power_cut_has_torn_is_no_damage)
     size_t len;
 
     CHECK_OK(sim_file_read(w->sim, 1, copy, 0, bytes, sizeof(bytes), &len));
-    memset(bytes + len - 2 * PAGE, 0, PAGE); /* in the last batch */
+    memset(bytes + len - 2 * PAGE, 0, PAGE); /* a page of the copy's last batch is lost */
     CHECK_OK(sim_file_put(w->sim, 1, copy, bytes, len));
     sim_disk_forbid(w->sim, 1, from ? "/data/1/t-0/" : "/data/0/t-0/");
     node_world_start(w);

@@ -49,7 +49,7 @@ TEST(kafka_directories, a_stale_topic_checkpoint_does_not_count)
 }
 
 /* Kafka leaves no manifest. That is no reason to warn of lost records, even if no other replica can confirm the log. */
-TEST(kafka_directories, an_only_replica_from_kafka_causes_no_warning)
+TEST(kafka_directories, a_single_replica_from_kafka_causes_no_warning)
 {
     struct node_world *w = stopped_node(1);
 

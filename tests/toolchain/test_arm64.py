@@ -40,8 +40,9 @@ def qemu(sysroot):
     """Builds everything without a warning, and returns the command that runs a program for arm64."""
     env = {**os.environ, "PKG_CONFIG_SYSROOT_DIR": str(sysroot),
            "PKG_CONFIG_LIBDIR": f"{sysroot}/usr/lib/{TARGET}/pkgconfig:{sysroot}/usr/share/pkgconfig"}
+    # The sysroot has no compiler, so libgcc and the start files come from Debian's cross compiler.
     run("flock", f"{BIN}.lock", "make", "V=arm64", f"CC={CLANG} --target={TARGET} --sysroot={sysroot}", f"AR={TARGET}-ar",
-        "WERROR=-Werror", "test-build", cwd=ROOT, env=env, timeout=None)
+        "LDFLAGS=--gcc-toolchain=/usr", "WERROR=-Werror", "test-build", cwd=ROOT, env=env, timeout=None)
     return ["qemu-aarch64", "-cpu", "cortex-a72", "-L", sysroot]
 
 

@@ -85,6 +85,13 @@ def test_a_rolling_restart_fires_no_alert_and_the_dashboard_has_data(tmp_path):
     assert not prometheus.query('max_over_time(ALERTS{alertname="WeirPartitionsOffline"}[1h])'), "not even for a moment"
 
 
+def run_promtool(tmp_path, cases, every_minutes=1):
+    """Evaluates all rules of alerts.yml at that interval. For a whole day, an interval of one minute takes long."""
+    file = tmp_path / "cases.yml"
+    file.write_text(json.dumps({"rule_files": [str(FILES / "alerts.yml")], "evaluation_interval": f"{every_minutes}m", "tests": cases}))
+    run("promtool", "test", "rules", file)
+
+
 @pytest.mark.needs("promtool")
 def test_the_alerts_about_latency_ignore_a_restart_but_not_a_lasting_delay(tmp_path):
     """The series are made up, so the machine's load doesn't matter. Each has one event a minute."""
@@ -98,9 +105,7 @@ def test_the_alerts_about_latency_ignore_a_restart_but_not_a_lasting_delay(tmp_p
     histograms = ["weir_log_flush_duration_seconds_%s", "weir_metadata_sync_duration_seconds_%s",
                   *(f'weir_request_phase_duration_seconds_%s{{phase="{phase}"}}' for phase in ("queue", "local", "remote", "idle"))]
     quick, slow, stalls_for_three_minutes = "0+0.09x30", "0+0.6x30", "0+0x5 30 60 90+0x22"
-    cases = [case(quick, 0), case(stalls_for_three_minutes, 0), case(slow, 5)]
-    (tmp_path / "cases.yml").write_text(json.dumps({"rule_files": [str(FILES / "alerts.yml")], "tests": cases}))
-    run("promtool", "test", "rules", tmp_path / "cases.yml")
+    run_promtool(tmp_path, [case(quick, 0), case(stalls_for_three_minutes, 0), case(slow, 5)])
 
 
 @pytest.mark.needs("promtool")
@@ -113,18 +118,16 @@ def test_an_upgrade_that_is_unfinished_after_a_day_fires_an_alert(tmp_path):
                 "promql_expr_test": [{"expr": 'count(count_over_time(ALERTS{alertstate="firing"}[2d])) or vector(0)', "eval_time": "25h",
                                       "exp_samples": [{"labels": "{}", "value": firing}]}]}
 
-    (tmp_path / "cases.yml").write_text(json.dumps({"rule_files": [str(FILES / "alerts.yml")], "tests": [case(600, 0), case(1500, 1)]}))
-    run("promtool", "test", "rules", tmp_path / "cases.yml")
+    run_promtool(tmp_path, [case(600, 0), case(1500, 1)], every_minutes=20)
 
 
-def check_alerts(tmp_path, series, *expected):
+def check_alerts(tmp_path, series, *expected, every_minutes=1):
     """promtool runs alerts.yml on made-up series, with one value a minute. expected: (minute, alert, [labels of each that fires])."""
     tests = [{"expr": f'ALERTS{{alertname="{alert}", alertstate="firing"}}', "eval_time": f"{minute}m",
               "exp_samples": [{"labels": f'ALERTS{{alertname="{alert}", alertstate="firing", {labels}}}', "value": 1} for labels in firing]}
              for minute, alert, firing in expected]
     case = {"interval": "1m", "input_series": [{"series": name, "values": values} for name, values in series.items()], "promql_expr_test": tests}
-    (tmp_path / "cases.yml").write_text(json.dumps({"rule_files": [str(FILES / "alerts.yml")], "tests": [case]}))
-    run("promtool", "test", "rules", tmp_path / "cases.yml")
+    run_promtool(tmp_path, [case], every_minutes)
 
 
 @pytest.mark.needs("promtool")
@@ -138,7 +141,8 @@ def test_no_alert_mixes_two_clusters(tmp_path):
                    f'weir_group_lag_records{{{labels}, group="g", topic="t"}}': "6000+1x1500"}
     series['weir_backup_interval_seconds{job="weir", cluster="b", instance="b1"}'] = "60x1500"
     check_alerts(tmp_path, series, (5, "WeirNoController", ['job="weir", cluster="a", severity="critical"']),
-                 (60, "WeirConsumersFallBehind", []), (60, "WeirRestorePointAgeAbsent", []), (1490, "WeirVersionsDiffer", []))
+                 (60, "WeirConsumersFallBehind", []), (60, "WeirRestorePointAgeAbsent", []))
+    check_alerts(tmp_path, series, (1480, "WeirVersionsDiffer", []), every_minutes=20)
 
 
 def test_each_aggregation_and_join_of_the_alerts_keeps_the_cluster():

@@ -17,7 +17,7 @@ PRODUCERS = {"librdkafka": lambda cluster: clients.producer(cluster, {"enable.id
 
 @pytest.mark.parametrize("client", ["librdkafka", pytest.param("java", marks=pytest.mark.java)])
 def test_five_waiting_batches_are_stored_once_after_a_restart(tmp_path, client):
-    """Both followers are killed, so the batches wait for their acknowledgement while the leader stops."""
+    """Both followers stall and are killed, so the batches wait for their acknowledgement while the leader stops."""
     cluster = Cluster(tmp_path, settings=["min.insync.replicas=2"]).start()
     leader, *followers = cluster.nodes
     cluster.wait_voters_caught_up()
@@ -31,9 +31,12 @@ def test_five_waiting_batches_are_stored_once_after_a_restart(tmp_path, client):
 
     append(values[0])
     assert producer.flush(LIMIT) == 0
-    outages.kill(*followers)
+    # A closed connection makes the producer ask for metadata, and that request would take the place of one of the five batches.
+    for follower in followers:
+        follower.pause()
     for value in values[1:]:
         append(value)
+    outages.kill(*followers)
     leader.stop()
     outages.start(leader, followers[0])  # with both followers, one of them might be elected, and the batches truncated
     assert producer.flush(LIMIT) == 0

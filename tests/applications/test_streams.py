@@ -44,6 +44,7 @@ class WordCount:
 
 
 @pytest.mark.java
+@pytest.mark.soak
 @pytest.mark.parametrize("rounds", ROUNDS)
 def test_each_word_is_counted_once(cluster, kafka_tools, tmp_path, rounds):
     """A Kafka Streams word count emits 1, 2, 3, ... for each word, although brokers and Streams instances are killed. After

@@ -8,7 +8,7 @@ from harness.process import run
 from harness.wait import until
 from packages.projects import NAMING, PROGRAMS, SECTIONS, usual_build
 
-pytestmark = [pytest.mark.java, pytest.mark.no_sanitizer]
+pytestmark = [pytest.mark.soak, pytest.mark.java, pytest.mark.no_sanitizer]
 
 GLOBAL_BROKER = """\
 spring.kafka.global.embedded.enabled=true

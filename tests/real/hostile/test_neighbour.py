@@ -235,6 +235,7 @@ def check_web_neighbour(directory, size, attacks, thorough=False):
     cluster.stop()
 
 
+@pytest.mark.soak
 def test_a_tenant_does_not_harm_its_neighbour(tmp_path):
     """Whatever a user does with its own names, another user and a super user get no error, no wrong result and no stall, also after a
     restart."""

@@ -23,6 +23,7 @@ class Machines(Brokers):
         isolate()
         self.dir, self.settings, self.names, self._numbers = directory, settings, {}, itertools.count(1)
         (directory / "nsswitch.conf").write_text("hosts: files\n")
+        (directory / "hosts").touch()
         self.write_names()
         for name in "hosts", "nsswitch.conf":
             run("mount", "--bind", directory / name, f"/etc/{name}")
@@ -56,7 +57,10 @@ class Machines(Brokers):
         return weir(*command.split(), *words, "--bootstrap-server", f"{node.name}:9092", "--command-config", self.command_config)
 
     def write_names(self):
-        (self.dir / "hosts").write_text("".join(f"{at} {name}\n" for name, at in self.names.items()))
+        """Running programs read the file, so it must never be empty. A rename wouldn't reach the bind mount."""
+        with (self.dir / "hosts").open("r+") as hosts:
+            hosts.write("".join(f"{at} {name}\n" for name, at in self.names.items()))
+            hosts.truncate()
 
     def copy_authority(self, node):
         node.data.mkdir()

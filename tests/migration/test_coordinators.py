@@ -26,7 +26,8 @@ pytestmark = [pytest.mark.kafka, pytest.mark.soak]
 KAFKA, WEIR, THIRD = 1, 2, 3  # node ids
 GROUPS, TRANSACTIONS, SHARES, LETTERS = "__consumer_offsets", "__transaction_state", "__share_group_state", "dlq.letters"
 PARTITIONS = {"orders": 3, "events": 3, "queue": 1}
-NEVER_MS, QUEUE_RECORDS, TRANSACTIONAL, TOPIC_CONFIG, GROUP_CONFIG = 900000, 10, 0x10, 2, 32
+NEVER_MS, QUEUE_RECORDS, TRANSACTIONAL = 900000, 10, 0x10
+TOPIC_CONFIG, BROKER_CONFIG, GROUP_CONFIG = 2, 4, 32
 ACCEPT, RELEASE, REJECT = 1, 2, 3
 LATEST, EARLIEST, TWO_PRUNINGS_S = -1, -2, 120
 SETTINGS = [*(f"{topic}.{setting}" for topic in ("offsets.topic", "transaction.state.log", "share.coordinator.state.topic")
@@ -63,6 +64,7 @@ class MixedCluster(Cluster):
             created = self.call(KAFKA, "CreateTopics", 7,
                                 {"topics": [{"name": topic, "numPartitions": partitions, "replicationFactor": 2}]})
             self.client.topic_ids[topic] = created["topics"][0]["topicId"]
+        self.let_kafka_compact(False)
         for topic in (GROUPS, TRANSACTIONS):
             self.configure(TOPIC_CONFIG, topic, {"segment.ms": "1000", "min.cleanable.dirty.ratio": "0"})
         self.move({"queue": KAFKA})
@@ -82,6 +84,11 @@ class MixedCluster(Cluster):
         configs = [{"name": key, "value": value} for key, value in settings.items()]
         self.call(KAFKA, "IncrementalAlterConfigs", 1,
                   {"resources": [{"resourceType": resource_type, "resourceName": name, "configs": configs}]})
+
+    def let_kafka_compact(self, allowed):
+        """Kafka can fail to load a downgraded group while it compacts that log (KAFKA-21117). So it compacts only between two moves of the
+        leaders. weir compacts at any time."""
+        self.configure(BROKER_CONFIG, str(KAFKA), {"log.cleaner.min.compaction.lag.ms": str(0 if allowed else NEVER_MS)})
 
     def move(self, leaders):
         """Waits until both brokers know the new leaders."""
@@ -476,8 +483,10 @@ def test_coordinators_move(tmp_path, version, transaction_version):
         running += [story(c, f"{story.__name__}-{turn}") for story in stories if turn < len(placements)]
         running = [story for story in running if next(story, "ended") is None]
         if turn == len(placements):
+            c.let_kafka_compact(True)
             for node, topic in itertools.product(c.nodes[:2], (GROUPS, TRANSACTIONS)):
                 until(f"node {node.id} has compacted {topic}", lambda: is_compacted(node, topic), ignore=(NotWhole, OSError))
+            c.let_kafka_compact(False)
         if not running:
             break
     check_concurrent_producers(c)

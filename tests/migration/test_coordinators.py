@@ -86,8 +86,8 @@ class MixedCluster(Cluster):
                   {"resources": [{"resourceType": resource_type, "resourceName": name, "configs": configs}]})
 
     def let_kafka_compact(self, allowed):
-        """Kafka can fail to load a downgraded group while it compacts that log (KAFKA-21117). So it compacts only between two moves of the
-        leaders. weir compacts at any time."""
+        """Kafka's group coordinator can fail to load __consumer_offsets while Kafka compacts that topic (KAFKA-21117). A coordinator loads
+        when the topic's leader moves, so Kafka may compact only while no leader moves. weir compacts at any time."""
         self.configure(BROKER_CONFIG, str(KAFKA), {"log.cleaner.min.compaction.lag.ms": str(0 if allowed else NEVER_MS)})
 
     def move(self, leaders):

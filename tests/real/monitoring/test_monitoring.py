@@ -86,7 +86,7 @@ def test_a_rolling_restart_fires_no_alert_and_the_dashboard_has_data(tmp_path):
 
 
 def run_promtool(tmp_path, cases, every_minutes=1):
-    """Evaluates all rules of alerts.yml at that interval. For a whole day, an interval of one minute takes long."""
+    """Runs the cases against all rules of alerts.yml. A case that spans a day is slow unless every_minutes is larger, such as 20."""
     file = tmp_path / "cases.yml"
     file.write_text(json.dumps({"rule_files": [str(FILES / "alerts.yml")], "evaluation_interval": f"{every_minutes}m", "tests": cases}))
     run("promtool", "test", "rules", file)

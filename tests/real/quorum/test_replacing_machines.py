@@ -57,7 +57,7 @@ class Machines(Brokers):
         return weir(*command.split(), *words, "--bootstrap-server", f"{node.name}:9092", "--command-config", self.command_config)
 
     def write_names(self):
-        """Running programs read the file, so it must never be empty. A rename wouldn't reach the bind mount."""
+        """Overwrites the hosts file in place, so running programs never find it empty. /etc/hosts wouldn't show a renamed file."""
         with (self.dir / "hosts").open("r+") as hosts:
             hosts.write("".join(f"{at} {name}\n" for name, at in self.names.items()))
             hosts.truncate()

@@ -31,7 +31,8 @@ def test_five_waiting_batches_are_stored_once_after_a_restart(tmp_path, client):
 
     append(values[0])
     assert producer.flush(LIMIT) == 0
-    # A closed connection makes the producer ask for metadata, and that request would take the place of one of the five batches.
+    # The kill comes after the appends, because a kill makes the producer send a Metadata request. With that request in flight,
+    # the producer would send only four batches.
     for follower in followers:
         follower.pause()
     for value in values[1:]:

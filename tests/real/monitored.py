@@ -7,15 +7,16 @@ import struct
 import urllib.parse
 import urllib.request
 
-from harness import BUILD, clients, wire
+from harness import BUILD, ROOT, clients, wire
 from harness.cleanup import at_end
 from harness.cluster import Cluster
 from harness.load import Worker
 from harness.ports import free_port
-from harness.process import Process
+from harness.process import Process, run
 from harness.wait import LIMIT, until
 
 TOPIC, PARTITIONS, GROUP = "safe", 6, "readers"
+FILES = ROOT / "deploy" / "monitoring"
 
 
 def http_get(port, path):
@@ -87,6 +88,13 @@ class MonitoredCluster(Cluster):
         clients.create_topic(self.start(), TOPIC, PARTITIONS, replicas=3)
         self.traffic = Traffic(self).start()
         return self
+
+
+def run_promtool(tmp_path, cases, every_minutes=1):
+    """Runs the cases against all rules of alerts.yml. A case that spans a day is slow unless every_minutes is larger, such as 20."""
+    file = tmp_path / "cases.yml"
+    file.write_text(json.dumps({"rule_files": [str(FILES / "alerts.yml")], "evaluation_interval": f"{every_minutes}m", "tests": cases}))
+    run("promtool", "test", "rules", file)
 
 
 class PrometheusServer(Process):

@@ -1,14 +1,13 @@
 """One topic can't take a disk's last space."""
 import json
-from pathlib import Path
 
 import pytest
 
-from harness import ROOT, clients
+from harness import clients
 from harness.cluster import Cluster
 from harness.disks import Tmpfs
-from harness.process import run
 from harness.wait import LIMIT, until
+from real.monitored import FILES, run_promtool
 
 RECORDS = 600  # of 100 KB, which is more than the small disk takes
 
@@ -47,7 +46,7 @@ def test_a_flood_stops_at_a_followers_last_space_and_goes_on_in_order(tmp_path):
 
 @pytest.mark.needs("promtool")
 def test_the_alert_names_the_topic_the_user_the_growth_and_the_time_left(tmp_path):
-    rules = Path(ROOT, "deploy/monitoring/alerts.yml")
+    rules = FILES / "alerts.yml"
     labels = {"instance": "a", "dir": "/d", "topic": "careless", "user": "bob"}
     selector = ",".join(f'{name}="{value}"' for name, value in labels.items())
     action = json.loads(rules.read_text().split("alert: WeirTopicFillsDisk")[1].split("action: ")[1].splitlines()[0])
@@ -58,5 +57,4 @@ def test_the_alert_names_the_topic_the_user_the_growth_and_the_time_left(tmp_pat
             "alert_rule_test": [{"eval_time": "5m", "alertname": "WeirTopicFillsDisk",
                                  "exp_alerts": [{"exp_labels": {**labels, "severity": "warning"},
                                                  "exp_annotations": {"summary": summary, "action": action}}]}]}
-    (tmp_path / "cases.yml").write_text(json.dumps({"rule_files": [str(rules)], "tests": [case]}))
-    run("promtool", "test", "rules", tmp_path / "cases.yml")
+    run_promtool(tmp_path, [case])

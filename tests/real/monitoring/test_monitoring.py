@@ -14,7 +14,7 @@ from types import SimpleNamespace
 import pytest
 from confluent_kafka.admin import NewTopic
 
-from harness import ROOT, clients, model_disk, wire
+from harness import clients, model_disk, wire
 from harness.certificates import Authority
 from harness.disks import Image, frozen, full
 from harness.load import Worker
@@ -24,10 +24,9 @@ from harness.ports import free_port
 from harness.process import Process, run
 from harness.replica_files import flip_bit
 from harness.wait import LIMIT, until
-from real.monitored import (TOPIC, Browser, MonitoredCluster, PrometheusServer, add_tls_listeners, http_get, open_hanging_transaction,
-                            serve_metrics)
+from real.monitored import (FILES, TOPIC, Browser, MonitoredCluster, PrometheusServer, add_tls_listeners, http_get, open_hanging_transaction,
+                            run_promtool, serve_metrics)
 
-FILES = ROOT / "deploy" / "monitoring"
 # A scrape takes 3 s while a thread of the node is stuck. The second job has time for that.
 CONFIG = """\
 global: {{scrape_interval: 1s, evaluation_interval: 1s}}
@@ -83,13 +82,6 @@ def test_a_rolling_restart_fires_no_alert_and_the_dashboard_has_data(tmp_path):
     prometheus.wait_for_panels(lambda expression: not re.search(NEEDS_SETTINGS, expression))
     assert not prometheus.fired(began)
     assert not prometheus.query('max_over_time(ALERTS{alertname="WeirPartitionsOffline"}[1h])'), "not even for a moment"
-
-
-def run_promtool(tmp_path, cases, every_minutes=1):
-    """Runs the cases against all rules of alerts.yml. A case that spans a day is slow unless every_minutes is larger, such as 20."""
-    file = tmp_path / "cases.yml"
-    file.write_text(json.dumps({"rule_files": [str(FILES / "alerts.yml")], "evaluation_interval": f"{every_minutes}m", "tests": cases}))
-    run("promtool", "test", "rules", file)
 
 
 @pytest.mark.needs("promtool")

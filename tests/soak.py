@@ -72,7 +72,7 @@ PARTS = {
     "model": Part(MEANWHILE, 12, "opt", ["requirements"], 0, ["tests/model"]),
 
     "round_trip": Part(ALONE, 50, "opt", ["integration-build"], 0, [ROUND_TRIP, "-m", "soak"]),
-    "sweep": Part(ALONE, 20, "opt", ["integration-build"], 0, ["tests", "-m", "soak and quiet", "--ignore=tests/migration"]),
+    "sweep": Part(ALONE, 40, "opt", ["integration-build"], 0, ["tests", "-m", "soak and quiet", "--ignore=tests/migration"]),
 }
 ONE_AT_A_TIME = threading.Lock()  # for make and for soak.md, which the queues share
 

@@ -16,7 +16,7 @@ from harness.process import Process, run
 from harness.wait import LIMIT, until
 
 TOPIC, PARTITIONS, GROUP = "safe", 6, "readers"
-FILES = ROOT / "deploy" / "monitoring"
+MONITORING_DIR = ROOT / "deploy" / "monitoring"
 
 
 def http_get(port, path):
@@ -92,8 +92,8 @@ class MonitoredCluster(Cluster):
 
 def run_promtool(tmp_path, cases, every_minutes=1):
     """Runs the cases against all rules of alerts.yml. A case that spans a day is slow unless every_minutes is larger, such as 20."""
-    file = tmp_path / "cases.yml"
-    file.write_text(json.dumps({"rule_files": [str(FILES / "alerts.yml")], "evaluation_interval": f"{every_minutes}m", "tests": cases}))
+    rules, file = MONITORING_DIR / "alerts.yml", tmp_path / "cases.yml"
+    file.write_text(json.dumps({"rule_files": [str(rules)], "evaluation_interval": f"{every_minutes}m", "tests": cases}))
     run("promtool", "test", "rules", file)
 
 

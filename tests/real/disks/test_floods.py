@@ -7,7 +7,7 @@ from harness import clients
 from harness.cluster import Cluster
 from harness.disks import Tmpfs
 from harness.wait import LIMIT, until
-from real.monitored import FILES, run_promtool
+from real.monitored import MONITORING_DIR, run_promtool
 
 RECORDS = 600  # of 100 KB, which is more than the small disk takes
 
@@ -46,7 +46,7 @@ def test_a_flood_stops_at_a_followers_last_space_and_goes_on_in_order(tmp_path):
 
 @pytest.mark.needs("promtool")
 def test_the_alert_names_the_topic_the_user_the_growth_and_the_time_left(tmp_path):
-    rules = FILES / "alerts.yml"
+    rules = MONITORING_DIR / "alerts.yml"
     labels = {"instance": "a", "dir": "/d", "topic": "careless", "user": "bob"}
     selector = ",".join(f'{name}="{value}"' for name, value in labels.items())
     action = json.loads(rules.read_text().split("alert: WeirTopicFillsDisk")[1].split("action: ")[1].splitlines()[0])

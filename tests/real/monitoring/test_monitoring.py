@@ -24,8 +24,8 @@ from harness.ports import free_port
 from harness.process import Process, run
 from harness.replica_files import flip_bit
 from harness.wait import LIMIT, until
-from real.monitored import (FILES, TOPIC, Browser, MonitoredCluster, PrometheusServer, add_tls_listeners, http_get, open_hanging_transaction,
-                            run_promtool, serve_metrics)
+from real.monitored import (MONITORING_DIR, TOPIC, Browser, MonitoredCluster, PrometheusServer, add_tls_listeners, http_get,
+                            open_hanging_transaction, run_promtool, serve_metrics)
 
 # A scrape takes 3 s while a thread of the node is stuck. The second job has time for that.
 CONFIG = """\
@@ -43,7 +43,7 @@ class Prometheus(PrometheusServer):
     """Watches a cluster. Each minute in alerts.yml lasts `minute` seconds, and so does each hour."""
 
     def __init__(self, cluster, minute):
-        rules = re.sub(r"(for: |\[)(\d+)m", lambda m: f"{m[1]}{int(m[2]) * minute}s", (FILES / "alerts.yml").read_text())
+        rules = re.sub(r"(for: |\[)(\d+)m", lambda m: f"{m[1]}{int(m[2]) * minute}s", (MONITORING_DIR / "alerts.yml").read_text())
         rules = rules.replace(" * 60\n", f" * {minute}\n").replace(" * 3600\n", f" * {minute}\n")
         config = CONFIG.format(targets=[f"{node.host}:{node.metrics_port}" for node in cluster.nodes])
         super().__init__(cluster.dir / "prometheus", {"prometheus.yml": config, "rules.yml": rules})
@@ -54,7 +54,7 @@ class Prometheus(PrometheusServer):
         return {row["metric"]["alertname"] for row in rows}
 
     def wait_for_panels(self, is_wanted):
-        panels = json.loads((FILES / "dashboard.json").read_text())["panels"]
+        panels = json.loads((MONITORING_DIR / "dashboard.json").read_text())["panels"]
         for expression in filter(is_wanted, (target["expr"] for panel in panels for target in panel.get("targets", ()))):
             self.wait_for_data(expression.replace("$__rate_interval", "10s").replace("$cluster", ""))
 
@@ -138,7 +138,7 @@ def test_no_alert_mixes_two_clusters(tmp_path):
 
 
 def test_each_aggregation_and_join_of_the_alerts_keeps_the_cluster():
-    expressions = " ".join(re.findall(r"expr: (.*)", (FILES / "alerts.yml").read_text()))
+    expressions = " ".join(re.findall(r"expr: (.*)", (MONITORING_DIR / "alerts.yml").read_text()))
     operators = re.findall(r"\b(?:sum|min|max|avg|count|group|topk|bottomk|quantile|stddev|scalar|on|without|ignoring) ?(?:by )?\([^)]*", expressions)
     assert len(operators) > 20 and [operator for operator in operators if not re.search(r"\b(by|on) \(job, cluster", operator)] == []
 
@@ -196,7 +196,7 @@ def test_an_alert_names_its_cluster_and_its_certificate(tmp_path):
     jobs = [{"job_name": "weir", "static_configs": named},
             {"job_name": "careless", "static_configs": [{"targets": [target for each in named for target in each["targets"]]}]}]
     config = {"global": {"scrape_interval": "1s", "evaluation_interval": "1s"}, "rule_files": ["rules.yml"], "scrape_configs": jobs}
-    rules = re.sub(r"for: \d+m", "for: 1s", (FILES / "alerts.yml").read_text())
+    rules = re.sub(r"for: \d+m", "for: 1s", (MONITORING_DIR / "alerts.yml").read_text())
     prometheus = PrometheusServer(tmp_path / "prometheus", {"prometheus.yml": json.dumps(config), "rules.yml": rules})
     prometheus.wait_for_data('ALERTS{alertname="WeirClustersMixed", alertstate="firing", job="careless"}')
     prometheus.wait_for_data('ALERTS{alertname="WeirCertificateEnds", job="weir"}')

@@ -61,7 +61,7 @@ def test_library_starts_a_node_that_serves_a_group(library, tag, tmp_path):
     program = Process(tmp_path, [*command, tag], docker.env | VARIABLES).start()
     address = program.wait_until("the node runs", lambda: re.search(r"bootstrap server: (\S+)\n", program.output()))[1]
     if library is node_js:
-        # The module's start() doesn't wait for the broker, with any image: it only waits again for its own "Waiting for script...".
+        # In @testcontainers/kafka 12.2.0, start() skips its wait for the broker's port. The other libraries must wait by themselves.
         program.wait_until("the node listens", lambda: "Kafka Server started" in docker("logs", docker("ps", "--quiet")))
     flags = ["--bootstrap-server", address, "--topic", "t"]
     weir("produce", *flags, input="a record\n")
